@@ -4,8 +4,6 @@
 only a part of this package.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.errors import AnalysisError

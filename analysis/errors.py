@@ -1,7 +1,5 @@
 """The error that the analysis reports to its user."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterator
 from contextlib import contextmanager

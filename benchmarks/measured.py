@@ -1,7 +1,5 @@
 """What the benchmarks need to write their measurements into the documentation."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Iterable, Sequence
 from pathlib import Path

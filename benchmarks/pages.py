@@ -7,8 +7,6 @@ Simulation is deterministic, so the numbers change only with the code. `screensh
 needs Chromium and its driver. The tutorial mininet-wifi needs Mininet-WiFi.
 """
 
-from __future__ import annotations
-
 import base64
 import io
 import os

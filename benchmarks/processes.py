@@ -1,7 +1,5 @@
 """The CPU time of commands, including Java, Spark's workers and any server that outlives them. Needs Linux."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import platform

@@ -1,7 +1,5 @@
 """Executes a benchmark's simulations in parallel, and caches their results."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 
@@ -9,7 +7,7 @@ from roamcast.experiments.reproduction import result_files, simulators
 from roamcast.experiments.reproduction.runner import pending_runs
 from roamcast.experiments.studies import engine, store
 
-Metrics = dict[str, float]
+type Metrics = dict[str, float]
 
 
 def measure_all(runs: list[dict[str, object]], folder: Path) -> list[Metrics]:

@@ -3,8 +3,6 @@
 A library that is interrupted while it loads may raise any exception. This module reports that as an interrupt.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

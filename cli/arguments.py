@@ -1,7 +1,5 @@
 """The argument parser, and the options and value types that several commands share."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import math
@@ -9,11 +7,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from pathlib import Path
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from roamcast.cli.errors import UserError
-
-Number = TypeVar("Number", int, float)
 
 
 class Parser(argparse.ArgumentParser):
@@ -94,7 +90,9 @@ def integer(minimum: int, maximum: int, description: str = "an integer") -> Call
     return _bounded(int, minimum, maximum, description)
 
 
-def _bounded(kind: type[Number], minimum: Number, maximum: Number, description: str) -> Callable[[str], Number]:
+def _bounded[Number: (int, float)](
+    kind: type[Number], minimum: Number, maximum: Number, description: str
+) -> Callable[[str], Number]:
     def convert(text: str) -> Number:
         if minimum <= (value := kind(text)) <= maximum:
             return value

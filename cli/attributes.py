@@ -1,7 +1,5 @@
 """An event's attributes, as people type them and as sensors print them."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -16,7 +14,7 @@ NUMBER = re.compile(r"[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?")
 PADDED = re.compile(r"\+|-?0[0-9]")  # the beginning of a number that JSON refuses
 TRUTH_VALUES = {"true": True, "false": False}
 
-Attributes = dict[str, object]
+type Attributes = dict[str, object]
 
 
 def parse_attributes(words: list[str]) -> Attributes:

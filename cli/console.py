@@ -4,8 +4,6 @@ Results go to stdout, with `print`. Warnings (`warn`), status messages (`info`) 
 escape control characters, because names and texts come from other people's frames, records and traces.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -4,8 +4,6 @@ Each subcommand is a module of `commands/` that implements `Command`. These modu
 inside functions, so that help works before anything is installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import errno
 import importlib

@@ -1,7 +1,5 @@
 """Progress displays: a bar or a live table on a terminal, and occasional lines in a log."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -13,8 +11,8 @@ from roamcast.cli.console import is_quiet
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
 
-RunCounter = Callable[[int, int, int], None]  # finished, total and failed runs
-Display = Callable[[float, float, str], None]  # the work done, all work, and a text about them
+type RunCounter = Callable[[int, int, int], None]  # finished, total and failed runs
+type Display = Callable[[float, float, str], None]  # the work done, all work, and a text about them
 LOG_LINES = 10
 HOST_HEADER = f"{'host':<12} {'state':<9} {'epoch':>5} {'neighbors':>9} {'published':>9} {'delivered':>9} {'unsent':>6}"
 

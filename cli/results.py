@@ -1,7 +1,5 @@
 """The arguments that select analysed runs, for `compare`, `plot` and `sql`."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Loading and describing a scenario for `run`, `sweep` and `check`."""
 
-from __future__ import annotations
-
 import argparse
 import getpass
 import os
@@ -130,5 +128,5 @@ def describe_commands(scenario: Scenario) -> list[str]:
 def _user_name() -> str:
     try:
         return getpass.getuser() if os.geteuid() else "root"
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return f"user {os.geteuid()}"

@@ -1,7 +1,5 @@
 """The options that choose a Spark deployment, shared by all commands that use Spark."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The prompt of `roamcast sql`, which reads queries from a terminal or a pipe."""
 
-from __future__ import annotations
-
 import re
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Loading and describing a study for `sweep` and `check`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING

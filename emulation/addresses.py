@@ -6,8 +6,6 @@ IPv6      fe80:: with the interface identifier of that Ethernet address (RFC 429
           and fd72:6f61:6d63::1 + h in a /64
 """
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv6Address
 
 from roamcast.node.schema.seeds import FIRST_HOST

@@ -3,8 +3,6 @@
 The simulator has one `Corrupter` for all hosts. In real time, each host has its own.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Iterator
 from functools import partial

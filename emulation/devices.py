@@ -1,7 +1,5 @@
 """Node construction for scenarios with roaming devices, which run a client instead of a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.emulation.radio import keyed_random

@@ -1,7 +1,5 @@
 """Simulate a scenario without a run directory, and pass each record to a listener. Used by sweeps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -15,7 +13,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.topologies import Scenario
 
 # t (s, to the microsecond), node (-1: the world), kind, fields
-Listener = Callable[[float, int, str, dict[str, Any]], None]
+type Listener = Callable[[float, int, str, dict[str, Any]], None]
 
 
 def observe(scenario: Scenario, listener: Listener, involvement: Involvement | None = None) -> None:

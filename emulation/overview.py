@@ -1,7 +1,5 @@
 """The network that a scenario's files amount to, so that a misread file shows before the run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 import numpy as np

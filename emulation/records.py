@@ -4,8 +4,6 @@ A file is open only during a flush, so that the number of hosts is not limited b
 leave a truncated last line, which readers tolerate.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Faults with `root = true`, whose host a world can only choose while it runs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial

@@ -10,8 +10,6 @@ footprints      the map file of radio.obstacles, if the scenario names one
 parts/*.py      the source of plug-ins
 """
 
-from __future__ import annotations
-
 import json
 import os
 import platform
@@ -299,7 +297,7 @@ def _commit(git: Path) -> str | None:
             return _hash((git / name).read_text().strip())
         packed = (line.split() for line in (git / "packed-refs").read_text().splitlines())
         return next((_hash(words[0]) for words in packed if words[1:] == [name]), None)
-    except (OSError, ValueError):  # includes UnicodeDecodeError
+    except OSError, ValueError:  # includes UnicodeDecodeError
         return None
 
 

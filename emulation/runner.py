@@ -3,8 +3,6 @@
 Ctrl-C and a full disk stop a run cleanly and keep its records. A second Ctrl-C aborts at once.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -3,8 +3,6 @@
 Actions that are due at the same time run in the order in which they were scheduled, which keeps runs deterministic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from typing import Final, Protocol

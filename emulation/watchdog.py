@@ -3,8 +3,6 @@
 A shell in its own session waits on a pipe. If the pipe closes without a line, the shell runs this file as a script.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -5,8 +5,6 @@ The run of a fleet or a desk replay covers only its scenario, and counts from th
 The links that the nodes observed stand in for a world's radio links, and the run's scenario.toml replays them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import defaultdict

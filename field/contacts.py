@@ -4,8 +4,6 @@ Beacons sample a link, so its start and end are known to about one beacon interv
 beacons is its delivery ratio.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import defaultdict
@@ -25,8 +23,8 @@ from roamcast.node.types import NodeId
 # Two nodes send beacons at independent phases. The first follows a link's start by a third of an interval on average.
 MARGIN = 1 / 3
 MAX_SPACING = 1.1  # beacon intervals between two beacons, with jitter
-Links = dict[tuple[NodeId, NodeId], list[Interval]]
-Step = tuple[float, float]  # a time in s, and the delivery ratio from then on
+type Links = dict[tuple[NodeId, NodeId], list[Interval]]
+type Step = tuple[float, float]  # a time in s, and the delivery ratio from then on
 
 
 class Contacts(NamedTuple):

@@ -1,7 +1,5 @@
 """How well the real nodes of a desk replay kept in step (docs/how-to/deploy/replay-a-walk.md)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from statistics import median

@@ -1,7 +1,5 @@
 """The parts of a walk's records from which its contacts, its map and its replay are built. Times are run times in s."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -9,7 +7,7 @@ from dataclasses import dataclass, field
 from roamcast.field.logs import Record
 from roamcast.node.types import NodeId
 
-Interval = tuple[float, float]
+type Interval = tuple[float, float]
 _KINDS = frozenset(
     """contact_up contact_down neighbor_up neighbor_down subscribed unsubscribed published position device_attached
     beacons_heard retained session_opened node_stopped""".split()

@@ -1,7 +1,5 @@
 """Warnings about collected logs: missing data, uncertain clocks and mismatched settings."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -21,7 +19,7 @@ from roamcast.node.types import NodeId
 
 MAX_LISTED = 6  # items in one warning
 
-Peer = tuple[NodeId, int | None]  # node, and its epoch if known
+type Peer = tuple[NodeId, int | None]  # node, and its epoch if known
 
 
 def check_selection(aligned: Alignment, excluded: Mapping[IncarnationId, str]) -> Iterator[str]:

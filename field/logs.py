@@ -4,8 +4,6 @@ A log is a file NAME.jsonl plus its rotated segments NAME.jsonl.1, NAME.jsonl.2 
 per start of the node. Invalid lines are skipped and counted.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -43,7 +41,7 @@ MAX_LINE_BYTES = 1 << 20
 MAX_GAP = 3600.0  # s between records; a running node records its clock every minute
 EDGE_RECORDS = 10  # fewer records than this beyond such a gap have wrong times
 
-Record = dict[str, Any]
+type Record = dict[str, Any]
 
 
 class Line(NamedTuple):
@@ -255,7 +253,7 @@ def _parse_record(raw: bytes) -> Record | None:
     """Return the record, or None if it is invalid. Kinds and fields of other versions are accepted."""
     try:
         record = json.loads(raw, parse_constant=int, object_pairs_hook=unique_keys)  # int() rejects NaN and Infinity
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if not isinstance(record, dict) or not isinstance(record.get("kind"), str):
         return None

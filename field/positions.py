@@ -1,7 +1,5 @@
 """The movement of a walk, for its map: from the nodes' `position` records, and from GPS tracks."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The simulator numbers its hosts from 0. They keep the order of the nodes' ids, which decides leader elections.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import tomllib

@@ -1,7 +1,5 @@
 """The part of a walk in which its scenario ran. Nodes start before the scenario, and run until someone stops them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from statistics import median_low
 from typing import NamedTuple

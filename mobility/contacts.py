@@ -5,8 +5,6 @@ instants are its roots: no contact is missed by sampling. Candidates come from a
 of time, so that the cost grows with the encounters and not with hosts squared times time.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from typing import NamedTuple

@@ -5,8 +5,6 @@ take ten times as long, while the other hosts have stopped for good. That time i
 written by hand have no tail: they are meant to end at rest, and the hosts then stay where they are.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

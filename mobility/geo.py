@@ -5,8 +5,6 @@ the origin, are too long by at most (r / 6350 km)² / 6: 0.4 mm per km at 10 km,
 Projections: A Working Manual, 1987, chapter 25).
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, NamedTuple
 

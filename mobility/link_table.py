@@ -1,7 +1,5 @@
 """The quality of directed radio links over time, as measured or precomputed (docs/reference/formats/links.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import numpy as np
@@ -10,7 +8,7 @@ from roamcast.mobility.contacts import CONTACT, merge_contacts
 from roamcast.mobility.trajectory import shifted
 
 LINK_ROW = np.dtype([("time", "f8"), ("sender", "i8"), ("receiver", "i8"), ("ratio", "f8"), ("path_loss", "f8")])
-LinkRow = tuple[float, int, int, float, float]
+type LinkRow = tuple[float, int, int, float, float]
 
 
 class LinkTable:

@@ -1,7 +1,5 @@
 """Warnings about a movement that do not depend on the format of its trace."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The movement of all hosts in a run: named trajectories with a common duration."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from inspect import signature

@@ -3,8 +3,6 @@
 node/schema/plugins.py finds them by entry point or by file, just as it finds node parts.
 """
 
-from __future__ import annotations
-
 from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, describe_error, discover, load, source_digest
 
 __all__ = [

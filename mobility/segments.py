@@ -3,8 +3,6 @@
 The positions of all hosts and the search for contacts both use these arrays.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ do not count. The tests compare the values with BonnMotion's Statistics and Link
 mobility scenario generation and analysis tool, SIMUTools 2010).
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Positions are exact at any time; nothing is sampled. A host stays at its first w
 at its last one afterwards, as in BonnMotion and ns-2. `presence` has the spans in which the host exists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

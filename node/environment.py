@@ -5,8 +5,6 @@ input arrives through the methods of `broker.Broker`. The simulator implements t
 and the daemon with trio and UDP.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Protocol

@@ -8,7 +8,7 @@ from typing import NamedTuple, final
 
 NodeId = int  # 0 <= id < 2**32, unique in a network
 Epoch = int  # 1 <= epoch < 2**32; random at every start of a real node, so epochs have no order
-Route = tuple[NodeId, ...]
+type Route = tuple[NodeId, ...]
 Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/seeds.py)
 
 # Seconds by which an event's age can be too low, since it leaves out queues and retransmissions. Not a round number:

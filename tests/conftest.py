@@ -1,7 +1,5 @@
 """The test tiers, the marker `needs`, and the summary of tests that did not run."""
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Rules on the source code that import-linter (pyproject.toml), ruff and mypy cannot express."""
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

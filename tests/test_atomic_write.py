@@ -1,7 +1,5 @@
 """Output files are replaced atomically, and never written through a link."""
 
-from __future__ import annotations
-
 import os
 import resource
 

@@ -1,7 +1,5 @@
 """The provenance and size of tests/data."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The digest of the source code."""
 
-from __future__ import annotations
-
 from roamcast import compiled
 from roamcast.util.source_digest import DEVICE_PACKAGES, source_digest
 

@@ -1,7 +1,5 @@
 """Under sudo, the files that a command creates in the user's folders belong to the user."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import subprocess

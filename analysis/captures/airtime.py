@@ -3,8 +3,6 @@
 Sources: radiotap.org; IEEE 802.11-2020, clauses 15 and 16 (DSSS), 17 (OFDM) and 19 (HT).
 """
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 from typing import NamedTuple

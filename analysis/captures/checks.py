@@ -1,7 +1,5 @@
 """Warnings about captures whose numbers may mislead, and about network misconfigurations that captures reveal."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from os.path import commonprefix

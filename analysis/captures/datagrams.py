@@ -5,8 +5,6 @@ An encrypted datagram that no given key opens counts as one message of the type 
 has cut as one of the type TRUNCATED.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable
@@ -33,9 +31,9 @@ TRUNCATED = "TRUNCATED"
 HEADER_BYTES = _LAYOUT.size
 _VERSION_OFFSET = 2
 _FLAGS_OFFSET = 3
-Secrets = tuple[bytes, ...]  # group keys
-Fields = bool | frozenset[str]  # the messages that get their `fields`: all, none, or those of the given types
-Validator = Callable[[Any], bool]
+type Secrets = tuple[bytes, ...]  # group keys
+type Fields = bool | frozenset[str]  # the messages that get their `fields`: all, none, or those of the given types
+type Validator = Callable[[Any], bool]
 
 
 class Recipient(NamedTuple):
@@ -167,7 +165,7 @@ class _Type(NamedTuple):
     nested: int | None  # the index of the field that holds a message
 
 
-_Types = dict[int, _Type]  # by code
+type _Types = dict[int, _Type]  # by code
 
 
 @lru_cache(maxsize=16)

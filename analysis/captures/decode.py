@@ -4,8 +4,6 @@ The conversion has two steps. `read_headers` needs the frames in their file's or
 order, and decodes equal datagrams once, so Spark brings the copies from all captures together between the steps.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice

@@ -1,7 +1,5 @@
 """Find capture files, and group those that are analysed together."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple

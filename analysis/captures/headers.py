@@ -3,8 +3,6 @@
 Sources: radiotap.org; IEEE 802.11-2020, section 9.2; RFC 791, RFC 8200 and RFC 768.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Iterator

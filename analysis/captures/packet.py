@@ -1,7 +1,5 @@
 """Types that the pcap and pcapng readers share."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 MAX_PACKET_BYTES = 1 << 18  # libpcap's limit

@@ -4,8 +4,6 @@ Damage raises no exception. The damaged bytes become a `Packet` with an `error`,
 plausible headers follow each other. Source for pcap: draft-ietf-opsawg-pcap.
 """
 
-from __future__ import annotations
-
 import gzip
 import re
 import struct
@@ -112,7 +110,7 @@ class _Window:
         while not self.at_eof and len(buffer) < 2 * _LOOKAHEAD:
             try:
                 chunk = self._file.read1(_LOOKAHEAD)
-            except (EOFError, gzip.BadGzipFile, zlib.error):
+            except EOFError, gzip.BadGzipFile, zlib.error:
                 chunk = b""
                 self.is_damaged = True
             self.at_eof = not chunk

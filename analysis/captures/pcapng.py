@@ -1,7 +1,5 @@
 """The blocks and options of pcapng (draft-ietf-opsawg-pcapng, sections 3.5 and 4)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Reassembly of fragmented IP packets (RFC 791, section 3.2; RFC 8200, section 4.5)."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from roamcast.analysis.captures.transport import Ports

@@ -1,7 +1,5 @@
 """The reader of all captures: it divides their files among tasks, and reads each task's share. It needs no Spark."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -10,8 +10,6 @@ So each split takes two steps, both in batches:
 `summarize` combines the results. `write_signals` does all this in one process, and spark/distributed.py in tasks.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

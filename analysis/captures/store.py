@@ -1,7 +1,5 @@
 """The table `frames` in a run's own warehouse. It has its own commit marker, because only `ingest` writes it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby

@@ -3,8 +3,6 @@
 These tables grow with the number of links, not of frames.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -19,8 +17,8 @@ from roamcast.analysis.captures.datagrams import ENCRYPTED, TRUNCATED
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
-Row = dict[str, Any]
-Periods = list[list[int]]  # as in `links.SCHEMA`
+type Row = dict[str, Any]
+type Periods = list[list[int]]  # as in `links.SCHEMA`
 DELIVERED = "events delivered from other hosts"
 UNRECORDED = "datagrams of a node without records"
 _HEARING = (

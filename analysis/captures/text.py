@@ -1,7 +1,5 @@
 """The text output of `roamcast capture frames`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import pyarrow as pa

@@ -3,9 +3,7 @@
 Sources: IANA's "Assigned Internet Protocol Numbers"; RFC 8200, section 4.
 """
 
-from __future__ import annotations
-
-Ports = tuple[int, int]  # source and destination
+type Ports = tuple[int, int]  # source and destination
 TCP = 6
 UDP = 17
 # The headers of TCP, UDP, DCCP, SCTP and UDP-Lite all begin with the two ports.

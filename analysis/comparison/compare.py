@@ -4,8 +4,6 @@ Groups with the same repetitions get a paired t-test, in which movement and work
 Welch's test. Holm's correction covers all metrics of all comparisons that are made together.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -38,7 +36,7 @@ CONSTANT = "constant"
 UNTESTED = "-"
 RELATIVE_MARGIN = 0.05  # Two means are similar if their difference is confidently below this share of the baseline.
 SHARE_MARGIN = 0.01  # The margin for a metric that is itself a share is one percentage point.
-Pair = tuple[RunGroup, RunGroup]
+type Pair = tuple[RunGroup, RunGroup]
 
 
 class MetricDifference(NamedTuple):

@@ -1,7 +1,5 @@
 """Group runs by their scenario keys. Runs that differ only in their seed are the samples of one *setting*."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import math
@@ -30,7 +28,7 @@ LEADING_KEYS = ("run.world", "middleware.system", "node.strategy")
 HASH_KEYS = ("sha256.", "parts.")  # The keys with these prefixes hold the hashes of input files and plug-ins.
 MAX_LABEL = 48  # characters
 MAX_REPEATS = 3  # diagnostics with one code
-Runs = Sequence[RunSummary]
+type Runs = Sequence[RunSummary]
 
 
 @dataclass(frozen=True)

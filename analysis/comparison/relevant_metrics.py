@@ -1,7 +1,5 @@
 """The metrics that a comparison shows by default: a few main ones, and those that its keys are about."""
 
-from __future__ import annotations
-
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors
 
 # The list is short, because each further test weakens the others through Holm's correction.

@@ -5,8 +5,6 @@ seeds, the files are the repetitions: the seeds of one file share its movement, 
 No other key is ever averaged, because its values are chosen, and an interval over them would mean nothing.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ The rows of one run share its movement, and are not independent. So each run giv
 like any other metric.
 """
 
-from __future__ import annotations
-
 import difflib
 import math
 import re

@@ -4,8 +4,6 @@ A group is absent if the run has no data for it, for example without roaming cli
 The facts cover the measurement window, except for Gaps, Safety, Ordered, Healing and unrecorded publications.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple

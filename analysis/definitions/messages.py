@@ -1,7 +1,5 @@
 """Phrases that the messages of several checks share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

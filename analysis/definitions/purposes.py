@@ -1,7 +1,5 @@
 """The purposes of the messages that a disruption takes. Each has the columns PURPOSE_messages and PURPOSE_bytes."""
 
-from __future__ import annotations
-
 # What the messages of each purpose did.
 PURPOSES = {
     "control": "tested the old link, found and opened the new one, or moved a client's buffer",

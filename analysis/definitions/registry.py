@@ -4,14 +4,12 @@
 docs/reference/metrics.md all use it. To add a metric, add a row here (docs/development/extending.md).
 """
 
-from __future__ import annotations
-
 import difflib
 import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -62,10 +60,9 @@ from roamcast.util.metric_plugins import METRIC_PLUGINS
 if TYPE_CHECKING:
     import pandas as pd
 
-F = TypeVar("F")
-Better = Literal["higher", "lower", ""]  # "": neither
+type Better = Literal["higher", "lower", ""]  # "": neither
 # When the printed table shows a metric. "known": unless it is NaN; "some": if it is positive.
-Shown = Literal["always", "known", "some", "never"]
+type Shown = Literal["always", "known", "some", "never"]
 HIGHER: Better = "higher"
 LOWER: Better = "lower"
 NEITHER: Better = ""
@@ -106,7 +103,7 @@ class Formula(NamedTuple):
     record_kind: str | None = None  # that the group Records must hold
 
 
-def of(facts: type[F], function: Callable[[F], float]) -> Formula:
+def of[F](facts: type[F], function: Callable[[F], float]) -> Formula:
     """Return the formula that applies `function` to the group of type `facts`."""
     return Formula(facts, function)
 

@@ -4,8 +4,6 @@ Positions are those that the nodes recorded, so the result is exact in every wor
 nothing here, because they are filters on the publisher's position.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -15,7 +13,7 @@ import numpy as np
 from roamcast.analysis.delivery.matching import Attributes, Constraints
 from roamcast.analysis.network.intervals import Tables, iter_rows
 
-Area = tuple[float, ...]  # m: (x_min, y_min, x_max, y_max), or (x, y, radius)
+type Area = tuple[float, ...]  # m: (x_min, y_min, x_max, y_max), or (x, y, radius)
 _BOUNDS = ("@x", ">="), ("@y", ">="), ("@x", "<="), ("@y", "<=")
 
 
@@ -27,7 +25,7 @@ def destination(attributes: Attributes) -> Area | None:
             x_min, y_min, x_max, y_max = map(float, str(values["@area"]["s"]).strip("[]()").split(","))
             return x_min, y_min, x_max, y_max
         return tuple(float(values[name]["n"]) for name in ("@x", "@y", "@radius")) if "@radius" in values else None
-    except (KeyError, TypeError, ValueError):  # a damaged record
+    except KeyError, TypeError, ValueError:  # a damaged record
         return None
 
 

@@ -1,7 +1,5 @@
 """The periods in which each host was congested, as evidence for the loss cause `congestion`."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple

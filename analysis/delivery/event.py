@@ -1,7 +1,5 @@
 """Groups a run's records by the event that they refer to."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict, namedtuple
 from collections.abc import Iterable, Mapping, Sequence
@@ -34,8 +32,8 @@ EVENT_FIELDS = {
     medium.KIND: medium.FIELDS,  # not grouped with the others; see `medium.TransmissionIndex`
 }
 
-Client = tuple[int, str]  # host and name
-Records = dict[str, list[tuple[Any, ...]]]  # by kind, as plain tuples of EVENT_FIELDS
+type Client = tuple[int, str]  # host and name
+type Records = dict[str, list[tuple[Any, ...]]]  # by kind, as plain tuples of EVENT_FIELDS
 Record = Any  # a named tuple of one kind's EVENT_FIELDS, in which the keyword `from` is spelled `from_`
 
 

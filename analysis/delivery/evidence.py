@@ -1,7 +1,5 @@
 """The evidence from which loss causes are inferred: the trace of one event, and facts about the whole run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,7 +19,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
     from roamcast.analysis.io.run import Run
 
-LinkEnd = tuple[int, str]  # host and link
+type LinkEnd = tuple[int, str]  # host and link
 # These kinds of record show that a host had the event.
 _SIGHTINGS = ("published", "forwarded", "event_received", "duplicate", "event_dropped", "event_withheld")
 

@@ -8,8 +8,6 @@ An event's lifetime or the end of the run can shorten the deadline. A retained v
 subscriber, as if it had been published at the moment of the subscription.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import defaultdict

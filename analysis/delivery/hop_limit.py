@@ -4,8 +4,6 @@ A hop is a radio link between two brokers that carries at least half of the broa
 a neighbor although it hears little. A roaming client counts as being at its broker.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

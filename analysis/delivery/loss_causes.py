@@ -5,8 +5,6 @@ of publication, up to the first host that has no record of it. mesh.py covers th
 If the records do not decide, the cause is `unknown`.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Sequence
@@ -27,7 +25,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.network.medium import TransmissionIndex
     from roamcast.analysis.network.transmission import Transmission
 
-Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
+type Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
 
 # Causes by the reason in `event_dropped`.
 DROPS = {

@@ -5,15 +5,13 @@ A filter matches if all its constraints hold. A missing attribute, or one of ano
 not even `!=`. Integers and reals are one type, and a boolean is not a number.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-Constraints = list[dict[str, Any]]  # a filter; each item has `name`, `op` and `values`
-Attributes = list[dict[str, Any]]  # an event; each item has `name` and `value`
-Value = tuple[str, Any]  # the type (n: number, s: string, b: boolean, x: bytes) and the value
+type Constraints = list[dict[str, Any]]  # a filter; each item has `name`, `op` and `values`
+type Attributes = list[dict[str, Any]]  # an event; each item has `name` and `value`
+type Value = tuple[str, Any]  # the type (n: number, s: string, b: boolean, x: bytes) and the value
 
 MAX_CACHED_VALUES = 100_000
 _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {

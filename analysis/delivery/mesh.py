@@ -4,8 +4,6 @@ A subscriber's *region* holds the hosts that never got the event, and that could
 time of publication. A failed transmission matters only if it went into that region.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Set
 from typing import TYPE_CHECKING
@@ -16,8 +14,8 @@ if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
 
-FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes
-Finding = tuple[tuple[str, str], FailedHop]  # `reason` and `detail`, and the hop
+type FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes
+type Finding = tuple[tuple[str, str], FailedHop]  # `reason` and `detail`, and the hop
 
 
 class MeshTrace:

@@ -5,8 +5,6 @@ behind it has a client that wants the event. A message that was lost, or sent to
 benefit of the doubt, and so do the messages that led to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 
@@ -14,7 +12,7 @@ from roamcast.analysis.delivery.event import Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.state import NetworkState
 
-Message = tuple[int, str]  # sender and link
+type Message = tuple[int, str]  # sender and link
 
 
 def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribers | None) -> set[int]:

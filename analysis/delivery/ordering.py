@@ -6,8 +6,6 @@ directly or through others (Lamport's happened-before). A lost event breaks neit
 of an event counts. The check uses the order of the lines in each host's file and never compares two hosts' clocks.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
@@ -31,7 +29,7 @@ COLUMNS = {
     "order": "string",
     "recovered": "bool",
 }
-Client = tuple[int, int, str]  # host, incarnation, name: a restart creates new clients
+type Client = tuple[int, int, str]  # host, incarnation, name: a restart creates new clients
 
 
 class Step(NamedTuple):

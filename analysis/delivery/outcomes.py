@@ -3,8 +3,6 @@
 Events are independent of each other, so a run's events may be split among tasks in any way.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

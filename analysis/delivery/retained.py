@@ -1,7 +1,5 @@
 """Finds how long each retained event was the value of its key."""
 
-from __future__ import annotations
-
 import math
 
 import pandas as pd

@@ -4,8 +4,6 @@ jaeger-self-managing-thesis, definition 5: a client receives a notification (a) 
 publication, and (c) only while it has a matching subscription.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from itertools import pairwise
@@ -23,7 +21,7 @@ PROPERTIES = {
     "unpublished": "nothing is delivered that was not published before",
     "unsubscribed": "nothing is delivered to a client that is not subscribed to it",
 }
-_Example = tuple[float, Client, str]  # time (s), client, event id
+type _Example = tuple[float, Client, str]  # time (s), client, event id
 
 
 class Violation(NamedTuple):

@@ -1,7 +1,5 @@
 """The network state against which events are evaluated. It is built once per run, and every task gets a copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING

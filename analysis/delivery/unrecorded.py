@@ -4,8 +4,6 @@ Each incarnation of a node numbers its events from one. The delivery ratio leave
 attributes are unknown. Events after the highest number in any record cannot be detected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A *gap* stands in for a missing link, so that the parts of the network and the o
 thus divides all hosts into two sides. An episode lasts until its last gap has closed.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field

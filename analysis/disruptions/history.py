@@ -1,7 +1,5 @@
 """Finds the episodes of a run, in whichever world it ran."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """A set of hosts is an integer with one bit per host, so `|`, `&` and `^` combine sets in one step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import numpy as np

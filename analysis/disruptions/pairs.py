@@ -1,7 +1,5 @@
 """Assigns pairs to the episodes that parted their hosts. This shows coincidence in time, and is no proof of cause."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

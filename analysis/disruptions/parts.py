@@ -1,7 +1,5 @@
 """The connected parts of a graph whose edges come and go."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from dataclasses import dataclass
 

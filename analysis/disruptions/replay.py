@@ -7,8 +7,6 @@ Episodes overlap, so three rules decide which of their gaps (episodes.py) a new 
 - A host that goes down gets a gap of its own. So does each part that it connected, except for the largest.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """Finds when the routes were right again after a join, by a replay of the brokers' tables (routing_tables.py)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 A link's correct entries are the filters of all clients behind it (cugola-frey-murphy-picco-dynamic-topology, II-A).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
@@ -15,7 +13,7 @@ from roamcast.analysis.stabilization.recovery_time import MAX_FILTERS
 if TYPE_CHECKING:
     import pandas as pd
 
-Hop = tuple[int, str]  # a broker, and one of its links or clients
+type Hop = tuple[int, str]  # a broker, and one of its links or clients
 FilterSet = int  # with a bit for each filter or, if filters cover others, for each probe (probes.py)
 EVERYTHING: FilterSet = -1
 

@@ -3,8 +3,6 @@
 A broker without a tree serves over each of its contacts with another broker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The rows of the table `disruptions`: each episode with what the nodes recorded about it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -21,7 +19,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
     from roamcast.analysis.network.intervals import Tables
 
-Row = dict[str, Any]
+type Row = dict[str, Any]
 _HOST_COLUMNS = ("host", "peer", "new_host", "new_peer")
 _TIME_COLUMNS = (
     *("bypassed", "joined", "reconciled", "cleaned", "resumed"),

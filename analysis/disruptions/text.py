@@ -1,7 +1,5 @@
 """A row of the table `disruptions` in words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

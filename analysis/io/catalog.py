@@ -1,7 +1,5 @@
 """Find run directories, and read the summaries of analysed runs from warehouses and studies."""
 
-from __future__ import annotations
-
 import difflib
 import math
 from collections import defaultdict

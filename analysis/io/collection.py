@@ -5,8 +5,6 @@ do not see it. It returns without a new simulation when the study has it again. 
 the tables' folders to `compaction.updating`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

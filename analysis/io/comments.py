@@ -1,7 +1,5 @@
 """The comments of columns, which `DESCRIBE` shows, and their form in a Parquet file."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

@@ -8,8 +8,6 @@ point loses nothing. In an object store, the runs keep their folders.
 The columns of RUN_TABLES depend on all runs, so each of these tables is one file, which every compaction derives anew.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import secrets
@@ -44,7 +42,7 @@ from roamcast.migrations import tables as migrations
 from roamcast.util.stages import stage
 
 MAX_GENERATIONS = 4  # up to this number, extending a study rewrites none of its earlier runs
-_Slice = tuple[str, int, int, int]  # a warehouse.Slice with the file's name for its path
+type _Slice = tuple[str, int, int, int]  # a warehouse.Slice with the file's name for its path
 
 
 @contextmanager

@@ -1,7 +1,5 @@
 """Find lines that repeat earlier ones, as after a bad copy (node/schema/duplicate_records.py has the rule)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

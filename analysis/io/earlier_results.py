@@ -3,8 +3,6 @@
 Today's analysis may lack a record that it needs for a number, so it cannot stand in for the earlier one.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import shutil
@@ -48,7 +46,7 @@ def _read_summary(folder: AnyPath) -> dict[str, Any]:
     """Return nothing for a missing or damaged file."""
     try:
         return dict(json.loads((folder / SUMMARY_FILE).read_bytes()))
-    except (FileNotFoundError, NotADirectoryError, TypeError, ValueError):
+    except FileNotFoundError, NotADirectoryError, TypeError, ValueError:
         return {}
 
 

@@ -1,7 +1,5 @@
 """What readers must know about runs that an earlier version analysed. The facts are in `roamcast.migrations`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any

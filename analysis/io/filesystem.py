@@ -4,8 +4,6 @@ A local path is a `pathlib.Path`. A URI such as `s3://bucket/runs` is a `RemoteP
 as the analysis uses them, on top of `pyarrow.fs`. Both raise OSError. The functions below cover the differences.
 """
 
-from __future__ import annotations
-
 import errno
 import fnmatch
 import functools
@@ -154,7 +152,7 @@ class RemotePath:
             raise OSError(error.errno or errno.EIO, reason, str(self)) from None
 
 
-AnyPath = Path | RemotePath
+type AnyPath = Path | RemotePath
 PathLike = str | os.PathLike[str] | RemotePath
 
 

@@ -1,7 +1,5 @@
 """Compares a run's files with the fingerprints in its manifest. A truncated or swapped file can look intact."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

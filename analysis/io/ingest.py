@@ -1,7 +1,5 @@
 """Convert a run's record files to Parquet tables, and summarize them for the later stages."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Sequence
@@ -20,7 +18,7 @@ from roamcast.analysis.io.warehouse import RunTables
 
 MIN_CLOCK_JUMP = 1.0  # s; smaller steps back come from aligning the clocks of a field run
 
-Summaries = dict[str, pa.Table]  # by name; see summaries.py
+type Summaries = dict[str, pa.Table]  # by name; see summaries.py
 
 
 class RecordSummary(NamedTuple):

@@ -4,8 +4,6 @@ One command at a time changes a warehouse. Its workers are other processes, whic
 was interrupted or killed, so they hold a second lock together.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A run's id depends only on its scenario, so several studies can share a run. A w
 it in the file `_studies/NAME.json` of each study. These files outlast a new analysis of the run.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ A run directory holds copies of its trace and other input files under fixed name
 user wrote, and the digests of the copies tell whether two runs are samples of the same setting.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 from contextlib import suppress

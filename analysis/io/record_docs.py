@@ -1,7 +1,5 @@
 """The meaning of each record field, taken from the `doc` of its kind in node/schema/records.toml."""
 
-from __future__ import annotations
-
 import re
 
 from roamcast.node.schema import RecordSchema

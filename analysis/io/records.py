@@ -4,8 +4,6 @@ Each line is parsed twice: first for the three fields that all records share, th
 would not do, because two kinds may give a field different types (`from` is a host or a link).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter
@@ -189,7 +187,7 @@ def _object_rows(text: Sequence[bytes]) -> np.ndarray:
 def _is_json(line: bytes) -> bool:
     try:
         json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True
 

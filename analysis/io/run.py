@@ -3,8 +3,6 @@
 The scenario of a run is validated and has every default written out, so it is read as plain TOML.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -264,7 +262,7 @@ def _explain_missing_scenario(path: AnyPath) -> str:
 def _read_manifest(path: AnyPath) -> dict[str, Any]:
     try:
         manifest = json.loads((path / "manifest.json").read_bytes())
-    except (FileNotFoundError, NotADirectoryError, ValueError):
+    except FileNotFoundError, NotADirectoryError, ValueError:
         return {}
     if not isinstance(manifest, dict):
         return {}

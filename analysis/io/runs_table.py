@@ -4,8 +4,6 @@ Their columns and types depend on all runs together, so they are derived from th
 `RunSummary` for each run of each study, and a run that studies share may thus occur several times.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections import defaultdict
@@ -21,7 +19,7 @@ from roamcast.analysis.io.schema import arrow_schema, column_name
 # In `run_settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
 PARAMETER_PREFIX = "parameter_"
 CLEAN_OUTCOMES = ("complete", "interrupted")  # after which a run has all its records
-Row = dict[str, Any]
+type Row = dict[str, Any]
 
 
 def build(table: str, runs: Sequence[RunSummary]) -> pa.Table:

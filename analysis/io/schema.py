@@ -4,8 +4,6 @@ Writers cast their tables to these schemas, and docs/reference/tables.md is gene
 follow from node/schema/records.toml.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import NamedTuple

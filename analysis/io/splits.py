@@ -1,7 +1,5 @@
 """Divide record files into byte ranges for parallel tasks, and read the lines of those ranges."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import IO, NamedTuple

@@ -9,8 +9,6 @@ Equal rows give equal bytes. The metrics are derived from the commit markers of 
 tells which of its runs belong to the latest sweep, and which have failed.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import math
@@ -121,7 +119,7 @@ def version(folder: Path) -> int:
     """Return the version of a study's format, or today's if its table is absent or damaged. Raises NewerFormatError."""
     try:
         found = migrations.version_of(pq.read_schema(folder / NAME))
-    except (OSError, pa.ArrowException):
+    except OSError, pa.ArrowException:
         is_earlier = (folder / STUDY_FILE).is_file() and any((folder / migrations.RESULTS).glob("*.json"))
         return 0 if is_earlier and not (folder / WAREHOUSE).is_dir() else TABLES.version
     TABLES.refuse_newer(found, folder)

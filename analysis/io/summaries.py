@@ -3,8 +3,6 @@
 The summaries of consecutive blocks are combined by concatenation, so a file may be split anywhere.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ file that is not valid Parquet before the first change, and loses it after the l
 kill or a full disk, gets an error that names this file, instead of a wrong count. All functions raise OSError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 

@@ -14,8 +14,6 @@ fixed, so a retried task overwrites its own output. This needs no renames or loc
 Other tools read no markers; see unfinished.py.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
@@ -260,7 +258,7 @@ class RunTables:
         """Return the content of the commit marker, or None if the run is not committed. Raises NewerFormatError."""
         try:
             marker = dict(json.loads(self._marker_path.read_bytes()))
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return None
         migrations.TABLES.refuse_newer(migrations.version_of(marker), self.root)
         return marker

@@ -1,7 +1,5 @@
 """The wire format in which a run's nodes sent their messages."""
 
-from __future__ import annotations
-
 import json
 from functools import lru_cache
 
@@ -20,7 +18,7 @@ def wire_of(run: Run) -> Wire:
         return current_wire()
     try:
         return _parse(file.read_bytes(), run.upgrade)
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         hint = "restore it, or copy it from another run of the same version"
         raise AnalysisError(f"{file}: not in the form that `roamcast run` writes; {hint}") from None
 

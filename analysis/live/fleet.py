@@ -1,7 +1,5 @@
 """Builds snapshots of a fleet from its nodes' status (docs/reference/control-protocol.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 

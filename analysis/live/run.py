@@ -1,7 +1,5 @@
 """Follows a run in progress by reading its record files as they grow. This works in every world, without privileges."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A local web server for a list of studies and runs, their reports and live maps. It serves no other file."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """The state of a network at one moment, and its conversion to the data of the report's map (report/map.py)."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
@@ -12,7 +10,7 @@ from scipy.sparse.csgraph import shortest_path
 
 from roamcast.analysis.report.map import LENGTH_SCALE
 
-Link = tuple[int, int]  # two host ids, the lower first
+type Link = tuple[int, int]  # two host ids, the lower first
 FOREVER = 10**9  # the end of every interval on the live map
 HOP_LENGTH = 1000  # map units, in a layout without positions
 LAYOUT_STEPS = 30

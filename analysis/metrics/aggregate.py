@@ -3,8 +3,6 @@
 Each task calls `partial_counts` on its outcomes, and `merge_counts` combines the results.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """The bins of the view `delivery_bins`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from itertools import pairwise
@@ -27,7 +25,7 @@ START_EDGES = (0.0, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s
 HOP_EDGES = (*range(1, 9), math.inf)
 METER_EDGES = (0, 10, 25, *range(50, 400, 50), 400, 500, 600, 800, 1000, 1500, 2000, 3000, 5000, 10_000, math.inf)
 HOSTS_DOWN_EDGES = (0, 1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, math.inf)
-_Bin = tuple[str, float | None, float | None]  # label, inclusive lower edge, upper edge; no edges for null values
+type _Bin = tuple[str, float | None, float | None]  # label, inclusive lower edge, upper edge; no edges for null values
 
 
 def bins_table(start: float, end: float) -> pa.Table:

@@ -4,8 +4,6 @@ FACTS serves both the full analysis and pipeline/streaming.py. ANALYSIS_FACTS ne
 analysis has.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The facts that follow from the table `disruptions`."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

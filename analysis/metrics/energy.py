@@ -1,7 +1,5 @@
 """Radio energy, from the time that radios spend transmitting, receiving and idle, as in ns-3's WifiRadioEnergyModel."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

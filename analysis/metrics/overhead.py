@@ -4,8 +4,6 @@ Types and their families are defined in node/schema/messages.toml. A message in 
 type, once per transmission.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

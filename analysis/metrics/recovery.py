@@ -1,7 +1,5 @@
 """Statistics of the events that epidemic recovery retrieved (costa-epidemic-reliability)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pandas as pd

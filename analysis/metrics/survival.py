@@ -1,7 +1,5 @@
 """The Kaplan-Meier estimator (J. American Statistical Association 53, 1958), for waits of which some were cut short."""
 
-from __future__ import annotations
-
 import numpy as np
 
 

@@ -1,7 +1,5 @@
 """Sums of a run's traffic and counters within the measurement window."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 
 import numpy as np

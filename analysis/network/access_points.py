@@ -1,7 +1,5 @@
 """The stations' changes of access point in a Mininet-WiFi network."""
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

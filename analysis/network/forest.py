@@ -4,8 +4,6 @@ A broken link stays half-open until its second end notices. An event is still fo
 open, and is lost on it. So a path may use a half-open link in that direction.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import defaultdict
@@ -27,7 +25,7 @@ class Hop(NamedTuple):
 
 
 _Adjacency = defaultdict[int, list[Hop]]  # by near host
-_SearchTree = dict[int, Hop | None]  # the last hop to each host; None for a root
+type _SearchTree = dict[int, Hop | None]  # the last hop to each host; None for a root
 
 
 class Forest:

@@ -3,8 +3,6 @@
 Intervals are closed, [up, down] in s, and end with the run at the latest. One run's intervals must fit into memory.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -17,8 +15,8 @@ import pandas as pd
 from roamcast.analysis.network.timeline import intersect, overlapping
 
 # Records by kind, with the columns `t`, `node`, `line` (the position in the node's file) and the kind's fields.
-Tables = Mapping[str, pd.DataFrame]
-_Change = tuple[tuple[Any, ...], float, Any, bool]  # key, time (s), order within the instant, whether it opens
+type Tables = Mapping[str, pd.DataFrame]
+type _Change = tuple[tuple[Any, ...], float, Any, bool]  # key, time (s), order within the instant, whether it opens
 _SUBSCRIPTION = {"node": "int64", "client": "object", "hash": "object"}
 
 

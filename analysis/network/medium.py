@@ -1,7 +1,5 @@
 """Transmissions from the simulator's records `radio_transmissions`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """When the nodes of the strategy `adaptive` had left the tree (docs/concepts/adaptive.md)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pandas as pd

@@ -3,8 +3,6 @@
 Both look like a broker that does nothing, which would count against the protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

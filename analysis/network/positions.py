@@ -1,7 +1,5 @@
 """The table `positions`: where each host was, from the run's movement or else from the nodes' own records."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

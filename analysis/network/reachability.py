@@ -5,8 +5,6 @@ one-way links, since a broadcast needs no answer. A transmission takes no time, 
 that it carries. No protocol delivers more over the recorded links (docs/concepts/delivery.md).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The protocol is that of cugola-murphy-picco-mobile-environment, section 4 (docs/
 host that runs only a client. Its *session* at a broker outlasts its *attachment*, until the handoff or a timeout.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping

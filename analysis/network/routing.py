@@ -3,8 +3,6 @@
 jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. Filters are represented by sets of probes (probes.py).
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ The correct tables (routing.py) are recomputed whenever the tree, a subscription
 docs/concepts/stabilization.md explains the rules for blame.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -24,7 +22,7 @@ if TYPE_CHECKING:
 
 # Tables can look correct while a change's last messages are still in transit, or not yet sampled.
 IN_TRANSIT = 2 * TABLE_POLL  # s
-Step = tuple[float, bool, Callable[[], None]]  # when (s), whether a fault did it, and the change
+type Step = tuple[float, bool, Callable[[], None]]  # when (s), whether a fault did it, and the change
 
 
 class TableError(NamedTuple):

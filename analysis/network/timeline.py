@@ -1,7 +1,5 @@
 """Index and join for closed time intervals. The cost grows with the result, not with the length of the run."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import TYPE_CHECKING
 
@@ -11,7 +9,7 @@ if TYPE_CHECKING:
     import pandas as pd
 from typing import Any
 
-Window = tuple[float, float]  # the start and the end of the measurement, in s
+type Window = tuple[float, float]  # the start and the end of the measurement, in s
 
 STRIDE = 256  # minimum number of intervals between two checkpoints
 

@@ -1,7 +1,5 @@
 """One transmission of an event, and the outcomes that a trace can show."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

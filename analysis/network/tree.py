@@ -3,8 +3,6 @@
 The protocol is that of cugola-murphy-picco-mobile-environment, section 5.1.1.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

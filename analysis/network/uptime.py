@@ -5,8 +5,6 @@ records take precedence where they exist. A power cut also takes a field node's 
 next seconds is unknown: for MAX_UNSYNCED_TIME at most, and only while other nodes still heard it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Mapping

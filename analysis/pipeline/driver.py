@@ -1,7 +1,5 @@
 """Analyse one run in the current process, and commit the result to a warehouse."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import defaultdict

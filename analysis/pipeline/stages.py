@@ -8,8 +8,6 @@
 The stages connect the kernels to the warehouse. driver.py calls them in one process, and spark/distributed.py in tasks.
 """
 
-from __future__ import annotations
-
 import math
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -244,5 +242,5 @@ def _read_movement(run: Run) -> mobility.Movement | None:
     try:
         with local_copy(run.path / "trace.movements.gz") as path:
             return mobility.read(path, "bonnmotion")
-    except (OSError, mobility.TraceError):
+    except OSError, mobility.TraceError:
         return None

@@ -3,8 +3,6 @@
 The kernels are those of the full analysis. Loss causes, disruptions, ordering and stabilization are skipped.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any

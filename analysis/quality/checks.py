@@ -3,8 +3,6 @@
 A healthy run has no warning. Events that the protocols meet in normal operation are metrics instead.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any

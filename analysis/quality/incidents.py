@@ -1,7 +1,5 @@
 """Warnings about incidents that nodes recorded: shared identities, attacks, limits, full queues and lost records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import pandas as pd
@@ -35,8 +33,8 @@ _KEY_OR_VERSION_DROPS = (
     "unencrypted",
 )  # of record_values.DROPPED
 
-Tables = Mapping[str, pd.DataFrame]
-Names = Mapping[int, str]
+type Tables = Mapping[str, pd.DataFrame]
+type Names = Mapping[int, str]
 
 
 def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:

@@ -1,7 +1,5 @@
 """Checks of the record files: damaged or repeated lines, clock jumps, and records that begin late or end early."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Checks of a run directory that need no records: the manifest, the files and the clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """The note that says when and why a network left the tree (docs/concepts/adaptive.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The warning about hosts that miss events because no neighbor hears them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """Channel load and queueing over time, from the periodic records of the medium and of the nodes."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ Matplotlib draws with placeholder colors that are then replaced by CSS variables
 dark pages. Margins are fixed, because automatic layout would double the time for a report's charts.
 """
 
-from __future__ import annotations
-
 import html
 import io
 import re

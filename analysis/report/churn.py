@@ -1,7 +1,5 @@
 """The report's section on churn, and the counts over all subscribers that stand beside its delivery ratios."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The tables of the report's section on disruptions: the costliest ones, and the totals by kind and by purpose."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from statistics import median

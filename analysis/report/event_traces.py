@@ -4,8 +4,6 @@ The page's size is bounded: the events of losses and slow deliveries have priori
 over the run. Only some traces are complete.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import accumulate, chain, zip_longest

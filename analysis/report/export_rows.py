@@ -1,7 +1,5 @@
 """The rows of exported JSON and CSV files."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any

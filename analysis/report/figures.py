@@ -4,8 +4,6 @@ A single panel is one column wide, and a row of panels spans a page. Lines diffe
 figure also works in black and white.
 """
 
-from __future__ import annotations
-
 import io
 import math
 import textwrap

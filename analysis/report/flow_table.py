@@ -1,7 +1,5 @@
 """The cells of the table of results per flow, which the summary and the report share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The HTML report of one run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Keeps users' labels as they are in figures, where Matplotlib would hide them, typeset them or lack their glyphs."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Container, Iterable, Iterator

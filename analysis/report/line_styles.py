@@ -1,7 +1,5 @@
 """The color, marker and dashes of each line in a figure. A protocol keeps its color in all figures and reports."""
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -46,7 +44,7 @@ PROTOCOLS = {
 }
 # For the other protocols, and for further variants of one.
 _SPARE = tuple(map(LineStyle, ("#4d7c0f", "#8c6d00", "#b5b500", "#7c2d12", "#818cf8", "#14b8a6"), "p*hd+H", DASHES[2:]))
-RunStyles = Mapping[str, LineStyle]  # by run_id
+type RunStyles = Mapping[str, LineStyle]  # by run_id
 
 
 def protocol_style(name: str, taken: Sequence[LineStyle] = ()) -> LineStyle:

@@ -1,7 +1,5 @@
 """The loss that a field run observed on each link and by distance, from its link table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Times are integers in 0.01 s, and coordinates in 0.1 m. The page draws any momen
 nothing is sampled. A layer that would make the page too large is omitted, with a note.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """Export the mean, confidence interval and per-seed values of every metric, as JSON or CSV."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

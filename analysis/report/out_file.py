@@ -1,7 +1,5 @@
 """The file that `--out` names: whether it may be written, and writing it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

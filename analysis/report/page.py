@@ -1,7 +1,5 @@
 """Rendering of HTML templates. Styles and scripts are inlined, so that each page is one file that opens offline."""
 
-from __future__ import annotations
-
 import math
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The points of a figure: a metric's means over repetitions, or its paired differences, with 95 % intervals."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,7 +19,7 @@ from roamcast.diagnostics import Diagnostic
 
 MAX_LINES = 8
 MAX_CATEGORIES = 30
-_Samples = dict[tuple[str, Any], dict[Repetition, float]]  # (line, x) -> repetition -> value
+type _Samples = dict[tuple[str, Any], dict[Repetition, float]]  # (line, x) -> repetition -> value
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Draws the charts of studies/row_charts.py: distributions as steps, and phases as stacked bars."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The report's description of a run: its scenario, versions and fidelity."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -3,8 +3,6 @@
 The page's size is bounded: of many disruptions, only the costliest have a mark, and fewer a diagram.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Sequence

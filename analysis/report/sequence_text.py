@@ -1,7 +1,5 @@
 """Disruptions as text: the phrases that the report shares, and the lists and diagrams of the terminal."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The settings that a reader needs beside a run's numbers: protocol, payload and churn."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

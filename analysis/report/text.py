@@ -1,7 +1,5 @@
 """The metrics of one run or of several seeds as text. Over several runs, each is a mean with its 95 % interval."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -41,7 +39,7 @@ MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full
 OBSERVED_BOUND = "observed bound"
 SAFETY_HOLDS = "Safety holds: no event was delivered twice, without being published, or without a subscription."
 SAFETY_VIOLATED = "Safety is VIOLATED: the rows under Correctness count the wrong deliveries."
-Row = tuple[str, str, str, str]  # section, label, value, explanation
+type Row = tuple[str, str, str, str]  # section, label, value, explanation
 
 
 class Summary(Mapping[str, float]):

@@ -1,7 +1,5 @@
 """Figures of a trace, in the style of a study's figures: paths, the network over time, and link durations."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import matplotlib

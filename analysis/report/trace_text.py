@@ -1,7 +1,5 @@
 """Traces, and the events that deserve one, as text for the terminal."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -12,8 +10,8 @@ from roamcast.analysis.network.transmission import Action, Transmission
 from roamcast.analysis.report.text import format_seconds
 from roamcast.analysis.tracing.trace import Trace
 
-Outcome = Mapping[str, Any]  # a row of the table `outcomes`
-Names = Mapping[int, str]  # of the hosts, by id; a missing host is shown by its id
+type Outcome = Mapping[str, Any]  # a row of the table `outcomes`
+type Names = Mapping[int, str]  # of the hosts, by id; a missing host is shown by its id
 _LIMITS = {
     "captures": "The transmissions are those in the hosts' captures.",
     "node records": "The hops are inferred from the nodes' records, which show neither retries nor why a hop failed.",

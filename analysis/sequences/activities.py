@@ -1,7 +1,5 @@
 """What the hosts recorded and sent for each replacement of a link."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -22,7 +20,7 @@ class Activity(NamedTuple):
     messages: list[Message] | None  # None if the run has no captures
 
 
-Activities = Mapping[Replacement, Activity]
+type Activities = Mapping[Replacement, Activity]
 
 
 def find_activities(history: History, replacements: Sequence[Replacement]) -> Activities:

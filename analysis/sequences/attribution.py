@@ -5,8 +5,6 @@ they promptly follow a record or a message that belongs to it. The updates of si
 therefore appear in both diagrams.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

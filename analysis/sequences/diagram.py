@@ -1,7 +1,5 @@
 """The sequence diagram of a disruption: its hosts, and their notes and messages in order of time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

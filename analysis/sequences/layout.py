@@ -1,7 +1,5 @@
 """Finds and names the messages of one wire format in a run's captures, without the cost of validating them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from functools import lru_cache

@@ -5,8 +5,6 @@ would slow down every report, so this module searches the files for the headers 
 that the capturing host has sent.
 """
 
-from __future__ import annotations
-
 import mmap
 import re
 import struct

@@ -1,7 +1,5 @@
 """What the hosts recorded while a link was replaced, as the notes of a diagram."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ The kinds are:
     return    any other time that a client spent without a broker
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -36,7 +34,7 @@ DETECTION_TIME = 2.0
 # A merge opens its link within this many seconds of its end at the leader.
 ACTIVATION_TIME = 0.5
 
-Row = dict[str, Any]
+type Row = dict[str, Any]
 
 
 class Replacement(NamedTuple):

@@ -1,7 +1,5 @@
 """The work of `roamcast capture frames` and `ingest`. Both check all paths first, and raise AnalysisError."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -28,7 +26,7 @@ from roamcast.diagnostics import Diagnostic, warnings
 from roamcast.util.stages import stage
 
 FILES = "captures"  # the run id of captures that are given without a run
-GetSession = Callable[
+type GetSession = Callable[
     [int], Any
 ]  # returns the SparkSession for an input of a size (bytes); called only if there is work
 

@@ -5,8 +5,6 @@
 The launcher calls this module (cli/bootstrap/java.py). Java ignores an archive that another Java wrote.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import sys

@@ -1,7 +1,5 @@
 """Shields the embedded Spark from the variables that a user has exported for another Spark installation."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import sys

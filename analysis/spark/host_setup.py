@@ -1,7 +1,5 @@
 """What Java and Hadoop assume of a machine, and a container or a managed server may not give them."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import tempfile

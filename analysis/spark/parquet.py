@@ -1,7 +1,5 @@
 """Read warehouse tables as DataFrames, from a shared disk or an object store."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import reduce

@@ -1,7 +1,5 @@
 """Checks that a Spark deployment is usable. They start no Spark, so commands make them before a long simulation."""
 
-from __future__ import annotations
-
 import importlib.util
 import re
 import socket

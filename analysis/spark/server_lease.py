@@ -9,8 +9,6 @@ PySpark's server has no idle timeout, so each command starts this module as a ti
     python -m roamcast.analysis.spark.server_lease FOLDER SECONDS
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -4,8 +4,6 @@ Everything here works with a classic session and over Spark Connect. A caller's 
 reconfigured.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -142,7 +140,7 @@ def _connect(url: str) -> SparkSession:
             versions.require("Spark Connect", server=spark.version)
             for key, value in launch.SQL_SETTINGS.items():
                 spark.conf.set(key, value)
-        except (PySparkException, AnalysisError):  # later calls must not find this session
+        except PySparkException, AnalysisError:  # later calls must not find this session
             spark.client.set_retry_policies([])
             spark.stop()
             if not _connections:

@@ -5,8 +5,6 @@ and new workers, which load the plug-ins. The server has the code, folder, varia
 started it, so a command in other *circumstances* replaces it. Without the server, a command starts an embedded Spark.
 """
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import os

@@ -4,8 +4,6 @@ The files travel in one archive, which Spark unpacks on every executor. The arch
 that side files, imports and relative paths work as they do on the driver.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import pickle
@@ -20,7 +18,7 @@ from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
 from contextlib import chdir
 from functools import cache, lru_cache, partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pyspark import SparkFiles, cloudpickle
 from pyspark.sql import SparkSession
@@ -29,9 +27,6 @@ from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.spark import session
 from roamcast.node.schema import plugins
 from roamcast.util.source_digest import source_digest
-
-Argument = TypeVar("Argument")
-Value = TypeVar("Value")
 
 
 class _Archive(NamedTuple):
@@ -43,7 +38,7 @@ class _Archive(NamedTuple):
     import_path: tuple[str, ...]
 
 
-def ship(
+def ship[Argument, Value](
     spark: SparkSession,
     function: Callable[[Argument, str], Value],
     plugin_kinds: Iterable[plugins.PluginKind],
@@ -69,7 +64,7 @@ def ship(
             from roamcast.analysis.spark import shipping
 
             worker_version = shipping.version()
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             worker_version = f"{package.__version__} (other sources)"
         if worker_version != driver_version:
             raise AnalysisError(

@@ -1,7 +1,5 @@
 """The supported versions of Spark. Callers check them before they import modules that an older PySpark lacks."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

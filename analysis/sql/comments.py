@@ -4,8 +4,6 @@ A line `-- name, name: [unit] meaning` in a view's file describes columns. A col
 comment that it has in its table, or else gets that of the metric with its name.
 """
 
-from __future__ import annotations
-
 import re
 
 from pyspark.sql import DataFrame

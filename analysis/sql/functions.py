@@ -1,7 +1,5 @@
 """The SQL function `filter_matches(constraints, attributes)`, over columns of `subscribed` and `published`."""
 
-from __future__ import annotations
-
 from pyspark.sql import Row, SparkSession
 from pyspark.sql.functions import udf
 

@@ -1,7 +1,5 @@
 """The tables and views of a set of runs as Spark DataFrames, and SQL queries over them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress

@@ -4,8 +4,6 @@ A probe is a synthetic event. Each filter contributes probes at and around the v
 A set of probes is an integer with one bit per probe.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -13,7 +11,7 @@ from roamcast.analysis.delivery.matching import Attributes, Constraints, FilterI
 
 MAX_SHARED_VALUES = 32  # values from other filters that are tried for each attribute
 
-Probe = frozenset[tuple[str, Value]]  # bytes stay in hex
+type Probe = frozenset[tuple[str, Value]]  # bytes stay in hex
 
 
 def probe_sets(filters: Mapping[str, Constraints], pairs: Iterable[tuple[str, str]] = ()) -> dict[str, int]:

@@ -3,8 +3,6 @@
 jaeger-self-managing-thesis, definition 6. As in the thesis, time counts from the last fault.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from itertools import product

@@ -4,8 +4,6 @@ The worlds netns and hwsim also log the medium's decision on each attempt. Witho
 by the hosts whose captures hold it. Fragments do not name their event, so they are not found.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Finds the event that a user has named, in a selection of analysed runs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any

@@ -4,15 +4,13 @@ A hop starts when its sender queues the event, and ends with the receiver's firs
 show neither retransmissions nor the cause of a failure.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from roamcast.analysis.network.transmission import Transmission
 
-Records = Mapping[str, Sequence[tuple[Any, ...]]]  # of one event by kind, as tuples of that kind's fields
+type Records = Mapping[str, Sequence[tuple[Any, ...]]]  # of one event by kind, as tuples of that kind's fields
 FIELDS = {
     "forwarded": ["t", "node", "from", "to"],
     "event_sent": ["t", "node", "recipient"],

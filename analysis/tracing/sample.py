@@ -1,7 +1,5 @@
 """Selects what most deserves an explanation: losses, the slowest deliveries, and the costliest disruptions."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any

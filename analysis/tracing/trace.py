@@ -1,7 +1,5 @@
 """Reads the traces of events from the tables of an analysed run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence, Set
 from operator import itemgetter

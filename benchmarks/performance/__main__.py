@@ -3,8 +3,6 @@
 The builds take turns, so that a drift in the machine's speed affects them alike. Use an idle machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil
@@ -12,7 +10,6 @@ import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from statistics import median
-from typing import TypeVar
 
 from benchmarks import measured
 from benchmarks.performance import bench_sim, bench_two_nodes, builds, scenarios
@@ -23,8 +20,7 @@ PAGE = measured.ROOT / "docs/results/performance.md"
 HOSTS = (100, 300, 1000)
 DURATION = 30  # s, of the runs with that many hosts
 
-T = TypeVar("T")
-Table = Iterator[Sequence[object]]  # the header, then the rows
+type Table = Iterator[Sequence[object]]  # the header, then the rows
 
 
 def typical(compared: list[Build], rounds: int) -> Table:
@@ -84,7 +80,7 @@ def _start_up(build: Build) -> float:
     return min(bench_sim.run(build, scenarios.park(2, 30)).cpu for _ in range(2))
 
 
-def _interleaved(measurements: list[Callable[[], T]], rounds: int) -> list[tuple[T, ...]]:
+def _interleaved[T](measurements: list[Callable[[], T]], rounds: int) -> list[tuple[T, ...]]:
     """Take the measurements in turn, and return the results of each."""
     return list(zip(*([measure() for measure in measurements] for _ in range(rounds)), strict=True))
 

@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.performance.bench_card [--seconds S] [--write]
 --write puts the table into docs/results/performance.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

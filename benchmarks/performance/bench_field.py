@@ -5,8 +5,6 @@ Eleven daemons in namespaces share a bridge and a group key, and keep records an
 Run by name: python -m benchmarks.performance.bench_field [--seconds S] [--write]
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import tempfile

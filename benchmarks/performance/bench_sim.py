@@ -1,7 +1,5 @@
 """The CPU time and memory of `roamcast run` in the simulator, from start to exit, with records and captures."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from pathlib import Path

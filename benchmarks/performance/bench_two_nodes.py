@@ -5,8 +5,6 @@ writes its records; mosquitto uses QoS 1 without persistence. Roamcast is driven
 checkout can be measured.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """The builds that a benchmark compares: an earlier commit, and this checkout both plain and compiled."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

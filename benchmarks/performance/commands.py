@@ -5,8 +5,6 @@ Run by name: python -m benchmarks.performance.commands [PATTERN] [--seed N] [--s
 Only what needs devices or a kernel, or runs until it is stopped, is left out. The floors of captures need tshark.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

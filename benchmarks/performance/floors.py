@@ -1,7 +1,5 @@
 """The floors of the commands: the least that plain tools need for the same data, as shell commands by name."""
 
-from __future__ import annotations
-
 import shlex
 
 

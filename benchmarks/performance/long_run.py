@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.performance.long_run [HOURS]
 Target: after the first of 6 simulated hours, only the logs on the simulated disks grow.
 """
 
-from __future__ import annotations
-
 import random
 import resource
 import sys

@@ -5,8 +5,6 @@
 --write puts the table into docs/results/validation.md, which also gives the settings in ns-3.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from pathlib import Path

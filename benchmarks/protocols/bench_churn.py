@@ -5,8 +5,6 @@
 Without --study, this first sweeps topologies/studies/churn.toml into studies/churn, or resumes that sweep.
 """
 
-from __future__ import annotations
-
 import argparse
 import shlex
 import shutil

@@ -5,8 +5,6 @@ Tune on draws 601 to 799, and report on later ones. --write puts the tables into
 explains the method. With --keep, a second start does only the missing runs.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from collections.abc import Callable

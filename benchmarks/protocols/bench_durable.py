@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.protocols.bench_durable [--write]
 --write puts the tables into docs/concepts/guarantees.md. Set TMPDIR to a folder on the disk that you want to measure.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import tempfile

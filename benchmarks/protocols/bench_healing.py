@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.protocols.bench_healing [--write] [--seeds N] 
 All three get the same movement, workload and corrupted hosts. The density of hosts is that of park-30.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import time

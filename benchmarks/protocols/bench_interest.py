@@ -6,8 +6,6 @@ publishes one every 4 s. --write puts the table into docs/results/exchange.md. T
 changes nothing.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys
@@ -37,7 +35,7 @@ ROWS = {  # name -> label, speeds in m/s
 # A group publishes 45 events in the 30 s that a cache holds. The default filter, eight times as large, would be unfair.
 SMALL_CACHE = {"optimize_cache": 64, "optimize_filter": 96}
 COMPARED = {"delivered, % of the bound": 1, "hops": 2, "bytes per delivery": 0}  # heading -> decimals
-Numbers = dict[str, float]
+type Numbers = dict[str, float]
 
 
 def mobility(row: str, seed: int) -> dict[str, object]:

@@ -5,8 +5,6 @@ Hosts move by random waypoint without pauses, at the density of park-30. The log
 at 150 m. --write puts the table into docs/results/exchange.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from pathlib import Path

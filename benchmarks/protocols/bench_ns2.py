@@ -5,8 +5,6 @@
 --set changes our side, and --tcl that of ns-2. --write puts the table of all cases into docs/results/validation.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import shutil

@@ -5,8 +5,6 @@
 --write puts the table into docs/results/validation.md, which also gives the settings.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import subprocess

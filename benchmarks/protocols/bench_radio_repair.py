@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.protocols.bench_radio_repair [--seeds N] [--wr
 --write puts the table into docs/results/tree.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from pathlib import Path

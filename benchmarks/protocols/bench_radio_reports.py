@@ -5,8 +5,6 @@
 --write puts the table into docs/concepts/baselines.md.
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from statistics import mean

@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.protocols.bench_roaming [--seeds N] [--write] 
 --write puts the table into docs/results/tree.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import tempfile

@@ -7,8 +7,6 @@ The README shows the figures of contributions and pause-time too, and gets the l
 The runs go to studies/NAME. That folder must not exist yet, because the sweep's cost is measured too.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.security.bench_cost [--write]
 --write puts the tables into docs/security.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -5,8 +5,6 @@ Half of the datagrams go to networks without a key; an outsider and a key holder
 if a round fails.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import math

@@ -3,8 +3,6 @@
 python -m benchmarks.which_protocol --keep DIR --write
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

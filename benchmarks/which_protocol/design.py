@@ -1,7 +1,5 @@
 """The protocols, systems, conditions and metrics of the comparison."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 LABELS = {

@@ -1,7 +1,5 @@
 """The sentences of "Where we lose": how often, and by how much at most, an alternative beats the default node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
@@ -11,7 +9,7 @@ from roamcast.analysis.report.text import format_value
 
 MIN_DELIVERY_GAP = 0.005  # Smaller differences of the delivery ratio are ties.
 MIN_SAVING = 0.1  # Smaller relative differences of latency and airtime are ties.
-Means = Mapping[tuple[str, str], Mapping[str, float]]  # by protocol or system and condition, then by metric
+type Means = Mapping[tuple[str, str], Mapping[str, float]]  # by protocol or system and condition, then by metric
 
 
 class Loss(NamedTuple):

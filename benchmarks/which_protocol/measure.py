@@ -1,7 +1,5 @@
 """Runs the parts of the comparison, and keeps the metrics of each in FOLDER/PART.json."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

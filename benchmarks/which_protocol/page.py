@@ -1,7 +1,5 @@
 """Renders the comparison as Markdown and figures. Every statement is computed from the samples."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -23,7 +21,7 @@ from roamcast.analysis.report.text import SAFETY, format_estimate, format_value
 STYLE_NAMES = {"tree": "timed", "flooding": "counter_flood", "roamcast": "adaptive"}
 FIGURES = "figures/which-protocol"
 VALUES = "data/which-protocol.csv"
-Data = Mapping[str, list[Sample]]  # by protocol or system
+type Data = Mapping[str, list[Sample]]  # by protocol or system
 
 
 def render(data: Data, folder: Path) -> str:

@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.worlds.bench_access_points [--write] [--out FO
     [--first-seed N] [-j N]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Run by name: python -m benchmarks.worlds.bench_mininet [--write] [--out FOLDER]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

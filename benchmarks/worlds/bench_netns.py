@@ -5,8 +5,6 @@ Only the command line of a checkout is used, so any commit can be measured. Use 
 Run by name: python -m benchmarks.worlds.bench_netns [HOSTS of the first run]
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

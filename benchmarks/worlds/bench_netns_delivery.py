@@ -5,8 +5,6 @@ The namespaces run in real time: 3 seeds take 16 minutes, on a machine that does
 invalid counts as such in the table. With --write the table takes its place in docs/results/worlds.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

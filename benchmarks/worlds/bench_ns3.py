@@ -5,8 +5,6 @@
 --write puts the table into docs/results/validation.md.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from benchmarks import measured

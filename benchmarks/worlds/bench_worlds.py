@@ -4,8 +4,6 @@ Run by name: python -m benchmarks.worlds.bench_worlds {protocols | radios} [--wr
 It needs the guest and Mininet-WiFi. The sweeps go to studies/, and resume if they are interrupted.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 from collections import defaultdict

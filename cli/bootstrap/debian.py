@@ -3,8 +3,6 @@
 Where releases name a package differently, give alternatives as in a Depends field: "first | second".
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ pip installs the pinned uv, and uv installs the rest. A copy of the lock file in
 launcher's own; the copy is empty until the first installation is complete.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl
@@ -14,6 +12,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -26,6 +25,8 @@ ROOT = Path(__file__).resolve().parents[2]
 REQUIREMENTS = ROOT / "requirements.lock"
 VENV = ROOT / ".venv"
 PYTHON = VENV / "bin/python"
+VERSION = sysconfig.get_python_version()  # the launcher starts this module with the Python of `.python-version`
+SITE_PACKAGES = VENV / f"lib/python{VERSION}/site-packages"
 STAMP = VENV / REQUIREMENTS.name
 MIN_FREE_BYTES = 4 * 2**30  # building pyspark needs several copies of its jars
 
@@ -82,8 +83,9 @@ def _setup_lock() -> Iterator[None]:
 
 
 def _installed_requirements() -> bytes:
-    """Return the lock file that `.venv` was made from, or nothing if `.venv` is missing or incomplete."""
-    return STAMP.read_bytes() if STAMP.is_file() and PYTHON.exists() else b""
+    """Return the lock file that `.venv` was made from, or nothing if it is incomplete or has another Python."""
+    is_usable = STAMP.is_file() and PYTHON.exists() and SITE_PACKAGES.is_dir()
+    return STAMP.read_bytes() if is_usable else b""
 
 
 def _sync() -> None:
@@ -92,8 +94,7 @@ def _sync() -> None:
         _create_venv()
     with _scratch_folder() as scratch:
         _install_packages(Path(scratch))
-    [site_packages] = VENV.glob("lib/python*/site-packages")
-    (site_packages / "roamcast.pth").write_text(os.path.relpath(ROOT / "src", site_packages) + "\n")
+    (SITE_PACKAGES / "roamcast.pth").write_text(os.path.relpath(ROOT / "src", SITE_PACKAGES) + "\n")
     shutil.copyfile(REQUIREMENTS, STAMP)
 
 
@@ -106,7 +107,7 @@ def _create_venv() -> None:
     if STAMP.is_file():
         shutil.rmtree(VENV)
     elif any(VENV.glob("*")):
-        raise SetupError(f"{VENV} has no working Python; move it away and start again")
+        raise SetupError(f"{VENV} is your own, and has no working Python {VERSION}; move it away and start again")
     if (free := shutil.disk_usage(ROOT).free) < MIN_FREE_BYTES:
         raise SetupError(f"{ROOT} has {free / 2**30:.1f} GiB free, but set-up needs {MIN_FREE_BYTES / 2**30:.0f} GiB")
     VENV.mkdir(exist_ok=True)

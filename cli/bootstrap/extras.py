@@ -1,7 +1,5 @@
 """Optional dependencies, which the launcher installs on first use to keep the first set-up short."""
 
-from __future__ import annotations
-
 import importlib.util
 import sys
 from pathlib import Path

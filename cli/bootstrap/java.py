@@ -4,8 +4,6 @@ Spark 4.3 needs Java 17 or later with the module `jdk.incubator.vector`, which D
 have. Only analyses need it, so its absence is reported but is not a failure.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import platform
@@ -115,7 +113,7 @@ def is_suitable(home: Path) -> bool:
             timeout=60,
             errors="replace",
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     version = re.search(r'version "(\d+)', result.stderr)
     return result.returncode == 0 and version is not None and int(version.group(1)) >= MIN_VERSION

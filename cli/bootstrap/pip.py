@@ -1,7 +1,5 @@
 """Finds a pip on a system that may have none, and translates its configuration for uv, which ignores pip.conf."""
 
-from __future__ import annotations
-
 import ast
 import importlib.util
 import os

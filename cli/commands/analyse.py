@@ -1,7 +1,5 @@
 """`roamcast analyse`: compute the metrics, tables and reports of recorded runs."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from pathlib import Path

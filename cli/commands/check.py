@@ -1,7 +1,5 @@
 """`roamcast check`: validate and summarize scenarios and studies without running them."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

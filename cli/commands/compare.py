@@ -1,7 +1,5 @@
 """`roamcast compare`: test the differences between settings for significance."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`roamcast compile`: make or remove the compiled build (docs/how-to/simulate/compile.md)."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 

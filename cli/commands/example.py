@@ -1,7 +1,5 @@
 """`roamcast example`: list the shipped scenarios, studies and strategies, or copy one to edit."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from pathlib import Path

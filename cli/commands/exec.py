@@ -1,7 +1,5 @@
 """`roamcast exec`: run a command, such as ping or a shell, inside a host of a live run."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`roamcast explain`: print the trace of an event or the diagram of a disruption, or list some of these."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`roamcast guest`: build the kernel behind `run --virtual-time`, or run any command in it."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

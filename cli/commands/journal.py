@@ -1,7 +1,5 @@
 """`roamcast journal`: run one node again from its input journal and print its records."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -16,7 +14,7 @@ from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import describe_owner
 from roamcast.cli.keys import load_keys
 
-Record = Mapping[str, Any]
+type Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
 GAP_KINDS = ("segment_started", "records_lost", "records_thinned")  # mark missing records
 JOURNAL_HELP = (

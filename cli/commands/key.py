@@ -1,7 +1,5 @@
 """`roamcast key`: create group keys and signing keys."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`roamcast node`: run the node of a real host in the foreground."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

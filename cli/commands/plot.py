@@ -1,7 +1,5 @@
 """`roamcast plot`: draw metrics with confidence intervals, as SVG, PDF and PNG."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`roamcast reproduce`: repeat a paper's evaluation and check its claims, or run its simulator once."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -1,7 +1,5 @@
 """`roamcast run`: run a scenario, analyse its records and print the results."""
 
-from __future__ import annotations
-
 import argparse
 import errno
 import gc
@@ -31,7 +29,7 @@ if TYPE_CHECKING:
 
 HELP = "run a scenario, analyse it and print the results"
 MIN_FREE_BYTES = 1 << 26  # for the analysis after a full disk
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 class Arguments(argparse.Namespace):

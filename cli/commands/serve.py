@@ -1,7 +1,5 @@
 """`roamcast serve`: serve a folder of runs, a study, a live map or the tutorial notebook on localhost."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """`roamcast sql`: run Spark SQL queries over the tables of any number of runs."""
 
-from __future__ import annotations
-
 import argparse
 import glob
 import json

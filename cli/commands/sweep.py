@@ -1,7 +1,5 @@
 """`roamcast sweep`: run a study, one scenario in several settings with many seeds, and write one table of all runs."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

@@ -1,7 +1,5 @@
 """`roamcast test`: runs a tier of the checkout's test suite (CONTRIBUTING.md)."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

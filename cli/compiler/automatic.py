@@ -3,8 +3,6 @@
 All estimates are CPU seconds on one machine. Only their ratios matter, so they hold on others too.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from statistics import fmean
@@ -17,7 +15,7 @@ from roamcast.cli.console import info
 if TYPE_CHECKING:
     from roamcast.topologies.scenario.scenario import Scenario
 
-Progress = Callable[[int, int, int], None]  # numbers of finished, planned and failed runs
+type Progress = Callable[[int, int, int], None]  # numbers of finished, planned and failed runs
 
 BUILD_TIME = 250.0  # Seconds that a build takes, on one processor.
 SAVING = 0.5  # Share of a simulation's time that the build saves.
@@ -54,7 +52,7 @@ def build_if_worthwhile(seconds: float) -> bool:
             info("compiling the simulator first, which takes a few minutes once and halves the time of all runs")
             build.build()
             return True
-    except (build.BuildError, OSError):
+    except build.BuildError, OSError:
         pass
     reason = f"{build.log_file()} has" if build.log_file().is_file() else "`roamcast compile` shows"
     info(f"the compiled build has failed, so this is plain Python; {reason} the reason")

@@ -3,8 +3,6 @@
 mypyc derives module names from paths, so it cannot work on a checkout's top-level folders.
 """
 
-from __future__ import annotations
-
 import fcntl
 import importlib.util
 import json

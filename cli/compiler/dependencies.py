@@ -4,8 +4,6 @@ Compiled code relies on the types and constants of the modules that it imports, 
 the files found here and leaves all other names untyped, so an edit to any other file cannot affect the build.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator
 from pathlib import Path

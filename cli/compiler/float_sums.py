@@ -3,8 +3,6 @@
 mypyc turns that call into a plain loop, whereas Python compensates for rounding errors since version 3.12.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from mypy.nodes import GeneratorExpr

@@ -3,8 +3,6 @@
 docs/how-to/simulate/compile.md states the rules. Those here need no types; float_sums.py has one that does.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 from collections.abc import Iterable, Iterator

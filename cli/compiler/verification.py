@@ -1,7 +1,5 @@
 """A program that simulates a short run and prints a digest of its records. A build must not change that digest."""
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The hook that adds the compiled build to a wheel: `HATCH_BUILD_HOOKS_ENABLE=1 pip install .`"""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

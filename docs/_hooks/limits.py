@@ -1,7 +1,5 @@
 """The table of limits in the reference. Each value is the constant that the code checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast import api, toml_file

@@ -5,8 +5,6 @@ around that with a script from a content delivery network. This hook replaces th
 contains the worker's code and starts the worker from memory.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

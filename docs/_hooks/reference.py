@@ -4,8 +4,6 @@ This script rewrites the text between `<!-- generated: NAME -->` and `<!-- end -
 the pages can be read without building the site, and must not depend on the machine or the version of Python.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import copy

@@ -1,7 +1,5 @@
 """Draw how the tables join, from their schemas. Each table is a row, and each kind of key is a vertical line."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 They lack the datagrams that carry only events, acknowledgements and beacons, which are the bulk of a full capture.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import cbor2

@@ -5,8 +5,6 @@ Importing this module binds the layer `Roamcast` to its UDP port, so that `rdpca
 the datagrams of earlier releases.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import cache, partial
 from io import BytesIO
@@ -81,7 +79,7 @@ def _format_value(kind: schema.Type, value: Any) -> str:
         if kind.kind == "tuple":
             pairs = zip(kind.items, value, strict=True)
             return "(" + ", ".join(_format_value(item_type, item) for item_type, item in pairs) + ")"
-    except (FilterError, AttributeError, KeyError, TypeError, ValueError):
+    except FilterError, AttributeError, KeyError, TypeError, ValueError:
         pass  # wrong type: show the raw value
     return value.hex() if isinstance(value, bytes) else str(value)
 
@@ -158,7 +156,7 @@ class Message(Packet):
         return b"", s  # the rest is the next message, not a payload
 
 
-_Classes = dict[bytes, type[Message]]  # by the start of the message: its array header and its code
+type _Classes = dict[bytes, type[Message]]  # by the start of the message: its array header and its code
 
 
 def _message_class(table: schema.MessageSchema, classes: _Classes) -> type[Message]:

@@ -4,8 +4,6 @@ The simulated medium carries only datagrams, so Ethernet, IPv4 and UDP headers a
 Senders stamp the start of a frame and receivers its end. Link-layer retries are not written.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Radiotap headers, which carry the rate, channel and signal of captured 802.11 frames (radiotap.org)."""
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 See packet(7) and the kernel's Documentation/networking/packet_mmap.rst.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import mmap

@@ -3,8 +3,6 @@
 The simulator's radio follows the scenario's movement once, so that the devices need only the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

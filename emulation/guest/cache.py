@@ -4,8 +4,6 @@ A guest's folder is named after its recipe and appears only when it is complete.
 next to it, and the next build continues from there.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

@@ -3,8 +3,6 @@
 It publishes the guest's clock in the file `clock` of the shared folder, and the job's exit code in the mailbox `exit`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

@@ -4,8 +4,6 @@ It reads a Job from the mailbox `requests`, and stops early if another message f
 sends messages for the user, a Progress and a Status every second, and a final Status.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, NamedTuple
 

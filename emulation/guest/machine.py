@@ -1,7 +1,5 @@
 """Controlling a guest: booting, connecting sockets, pacing its clock and shutting it down."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os

@@ -1,7 +1,5 @@
 """Downloading and unpacking Debian packages without root (deb(5))."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import http.client
@@ -24,7 +22,7 @@ TIMEOUT = 30.0  # s without data
 AR_MAGIC = 8  # bytes
 AR_HEADER = 60  # bytes
 
-Step = Callable[[str, float], None]  # progress callback: the activity, and the fraction completed (0 to 1)
+type Step = Callable[[str, float], None]  # progress callback: the activity, and the fraction completed (0 to 1)
 
 
 class Package(NamedTuple):

@@ -3,8 +3,6 @@
 Files cause no interrupts, which would make a run depend on this machine's timing.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pickle

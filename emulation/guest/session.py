@@ -4,8 +4,6 @@ The client sends a Request, then input (bytes, empty at the end) and signal numb
 descriptor and its output, and finally the exit code.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select
@@ -21,6 +19,7 @@ from pathlib import Path
 from typing import NamedTuple, NoReturn
 
 from roamcast.emulation.guest import relay
+from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.live import LiveRun, NotLive
 
 SOCKET = "control/guest.sock"  # in the directory of a live run in a guest
@@ -66,7 +65,7 @@ def attach(
         while True:
             try:
                 message = guest.recv()
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 return KILLED
             if isinstance(message, int):
                 return message
@@ -130,7 +129,7 @@ def serve(end: socket.socket, overrides: dict[str, str]) -> None:
     request.environment.update(overrides)
     pid, stdin, outputs = _start(request)
     threading.Thread(target=_feed, args=(client, pid, stdin), daemon=True).start()
-    ended = os.pidfd_open(pid)
+    ended = kernel.open_process(pid)
     while True:
         select.select([ended, *outputs], [], [])
         if not (ready := select.select(list(outputs), [], [], 0)[0]):

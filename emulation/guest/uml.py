@@ -4,8 +4,6 @@ With `time-travel=inf-cpu` its clock stands still while anything computes, and j
 waits (arch/um/kernel/time.c in the kernel).
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

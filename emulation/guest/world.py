@@ -3,8 +3,6 @@
 The runner, the manifest and the analysis stay outside, so they work as for any other run.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A minimal generic netlink client (include/uapi/linux/genetlink.h in the kernel)."""
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,9 +1,7 @@
-"""Linux system calls that Python 3.11 does not wrap.
+"""Namespaces, TAP devices, and the Linux system calls that Python does not wrap.
 
 See namespaces(7), user_namespaces(7), pid_namespaces(7), prctl(2) and Documentation/networking/tuntap.rst.
 """
-
-from __future__ import annotations
 
 import ctypes
 import errno
@@ -15,10 +13,6 @@ import struct
 from collections.abc import Callable
 from pathlib import Path
 
-CLONE_NEWNS = 0x20000
-CLONE_NEWUSER = 0x10000000
-CLONE_NEWPID = 0x20000000
-CLONE_NEWNET = 0x40000000
 MS_RDONLY = 0x1
 MS_REMOUNT = 0x20
 MS_BIND = 0x1000
@@ -26,6 +20,7 @@ MS_REC = 0x4000
 MS_PRIVATE = 0x40000
 PR_SET_PDEATHSIG = 1
 PR_SET_TIMERSLACK = 29
+SYS_PIDFD_OPEN = 434  # on every architecture
 TUNSETIFF = 0x400454CA
 TUNSETIFINDEX = 0x400454DA
 IFF_TAP = 0x0002
@@ -47,11 +42,6 @@ def _call(name: str, *arguments: int) -> None:
         raise OSError(error, os.strerror(error), name)
 
 
-def unshare(flags: int) -> None:
-    """Move this process into new namespaces. Raises OSError."""
-    _call("unshare", flags)
-
-
 def mount(source: str, target: str, kind: str, flags: int = 0, options: str = "") -> None:
     """Mount a file system of type `kind`, as mount(2). Raises OSError."""
     if (
@@ -67,10 +57,10 @@ def make_mounts() -> None:
 
     In a chroot, `/` is not a mount point and cannot be made private, so the namespace's real root is used.
     """
-    unshare(CLONE_NEWNS)
+    os.unshare(os.CLONE_NEWNS)
     root, folder, namespace = (os.open(path, os.O_RDONLY | os.O_CLOEXEC) for path in ("/", ".", "/proc/self/ns/mnt"))
     try:
-        setns(namespace, CLONE_NEWNS)  # leaves the chroot
+        os.setns(namespace, os.CLONE_NEWNS)  # leaves the chroot
         mount("none", "/", "none", MS_REC | MS_PRIVATE)
         os.fchdir(root)
         os.chroot(".")
@@ -83,7 +73,7 @@ def make_mounts() -> None:
 def make_network() -> None:
     """Move this process into a new network namespace. Raises Unsupported."""
     try:
-        unshare(CLONE_NEWNET)
+        os.unshare(os.CLONE_NEWNET)
     except OSError as error:
         if error.errno == errno.ENOSPC:
             raise Unsupported(
@@ -93,11 +83,6 @@ def make_network() -> None:
         raise Unsupported(
             f'this system cannot create network namespaces ({error.strerror}); use `run.world="sim"`'
         ) from None
-
-
-def setns(descriptor: int, kind: int) -> None:
-    """Move this process into the namespace behind a descriptor. Raises OSError."""
-    _call("setns", descriptor, kind)
 
 
 def die_with_parent(parent: int) -> None:
@@ -118,7 +103,7 @@ def enter_namespaces() -> None:
     An unprivileged process first becomes root of a new user namespace. Raises Unsupported.
     """
     try:
-        unshare(CLONE_NEWPID)
+        os.unshare(os.CLONE_NEWPID)
         return
     except OSError as error:
         if error.errno != errno.EPERM:
@@ -128,7 +113,7 @@ def enter_namespaces() -> None:
     user = os.geteuid()
     group = os.getegid()
     try:
-        unshare(CLONE_NEWUSER | CLONE_NEWPID)
+        os.unshare(os.CLONE_NEWUSER | os.CLONE_NEWPID)
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"0 {user} 1")
         Path("/proc/self/gid_map").write_text(f"0 {group} 1")
@@ -232,6 +217,18 @@ def raise_priority() -> None:
         os.setpriority(os.PRIO_PROCESS, 0, NICE)
     except OSError:
         pass
+
+
+def open_process(pid: int) -> int:
+    """Return a descriptor that becomes readable when a process ends, as pidfd_open(2). Raises OSError.
+
+    Portable builds of Python, such as conda-forge's, lack `os.pidfd_open`.
+    """
+    descriptor: int = _libc.syscall(SYS_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        error = ctypes.get_errno()
+        raise OSError(error, os.strerror(error), "pidfd_open")
+    return descriptor
 
 
 def process_start(pid: int) -> int | None:

@@ -1,7 +1,5 @@
 """Monitoring a host's interface through rtnetlink(7) notifications."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import socket

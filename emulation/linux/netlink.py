@@ -4,8 +4,6 @@ IPv6 addresses skip duplicate address detection, which would delay them by a sec
 Address resolution uses a radio's timers, as on a real host.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

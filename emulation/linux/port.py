@@ -3,8 +3,6 @@
 A port is an interface of this machine. The device behind it sends and receives the frames of one host.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 

@@ -1,7 +1,5 @@
 """Finding the programs and Python modules that the user has installed."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Mapping

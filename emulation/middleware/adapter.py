@@ -1,7 +1,5 @@
 """The interface between a run and another publish-subscribe system (docs/how-to/emulate/middleware.md)."""
 
-from __future__ import annotations
-
 import subprocess
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence

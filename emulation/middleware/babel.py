@@ -1,7 +1,5 @@
 """Multi-hop IP routing with babeld (RFC 8966), for systems that expect a routed network."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Maps the workload's events and filters to topics, and writes the records that a Roamcast node would."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from queue import SimpleQueue
@@ -98,7 +96,7 @@ class Bridge:
         try:
             event, published, attributes, _ = cbor2.loads(message)
             event_id = EventId(*map(int, str(event).split(".")))
-        except (cbor2.CBORDecodeError, TypeError, ValueError):
+        except cbor2.CBORDecodeError, TypeError, ValueError:
             return  # from another program, such as mosquitto_pub under `roamcast exec`
         with self._lock:
             if event not in self._delivered and any(wanted.matches(attributes) for wanted in self._filters):

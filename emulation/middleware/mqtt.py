@@ -1,7 +1,5 @@
 """MQTT 3.1.1: one mosquitto broker, a paho client on every host, and babeld for routes in an ad hoc network."""
 
-from __future__ import annotations
-
 import socket
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finding a scenario's adapter, and checking its settings and prerequisites."""
 
-from __future__ import annotations
-
 import inspect
 from importlib import import_module, metadata
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Eclipse Zenoh, in the two deployments of its manual that suit a mesh: routed, and peer to peer."""
 
-from __future__ import annotations
-
 import json
 import os
 from typing import Any, Literal

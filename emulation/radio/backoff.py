@@ -1,7 +1,5 @@
 """The back-off counter of the distributed coordination function (IEEE 802.11-2020, clause 10.3.4.3)."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

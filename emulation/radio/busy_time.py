@@ -1,7 +1,5 @@
 """The time for which radios find the channel busy, as in Linux's channel survey (`iw dev wlan0 survey dump`)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

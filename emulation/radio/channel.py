@@ -1,7 +1,5 @@
 """The interface between channel access and reception, and its implementation for the unit disk."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 

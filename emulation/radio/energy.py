@@ -3,8 +3,6 @@
 A battery drains linearly, only through its radio, and never recharges.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Frames, and the attempts to transmit them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

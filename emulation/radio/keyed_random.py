@@ -6,8 +6,6 @@ numbers). The hash is the finalizer of SplitMix64 (Steele, Lea and Flood, "Fast 
 generators", 2014).
 """
 
-from __future__ import annotations
-
 import random
 from statistics import NormalDist
 from typing import Final

@@ -1,7 +1,5 @@
 """The records of the radio's links, from which the analysis computes the physical bound and the causes of losses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.topologies.scenario.schema.radio import link_exists, link_is_weak

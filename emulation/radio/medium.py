@@ -7,8 +7,6 @@ rate, and unicasts with acknowledgement and retries. A `Channel` decides who sen
 The medium has no clock of its own. A `Scheduler` drives it, in virtual or in real time.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
@@ -37,10 +35,10 @@ class Capture(Protocol):
     def received(self, frame: Frame, hosts: list[int], time: float) -> None: ...
 
 
-Deliver = Callable[[int, Frame], None]  # the receiver and the frame
-Tried = Callable[[Transmission, Sequence[int]], None]  # a finished attempt, and the hosts reached
-Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
-Dropped = Callable[[Frame, str], None]  # a frame that its queue has lost, and "overflow" or "host_down"
+type Deliver = Callable[[int, Frame], None]  # the receiver and the frame
+type Tried = Callable[[Transmission, Sequence[int]], None]  # a finished attempt, and the hosts reached
+type Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
+type Dropped = Callable[[Frame, str], None]  # a frame that its queue has lost, and "overflow" or "host_down"
 
 
 class _Radio:

@@ -5,8 +5,6 @@ and not with the number of pairs. Cut links and hosts that are down are excluded
 may differ in reach, and a link table gives each direction its own quality.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
@@ -21,7 +19,7 @@ from roamcast.mobility import Movement
 from roamcast.mobility.link_table import LinkRow
 from roamcast.topologies.scenario.schema.radio import LINK_EXISTS, LINK_STRONG
 
-Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
+type Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
 
 
 class Neighborhood:

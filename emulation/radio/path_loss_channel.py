@@ -4,8 +4,6 @@ Powers are in mW. A frame's powers are a list with one entry per host, but the w
 reach.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final

@@ -6,8 +6,6 @@ whose reception probability falls smoothly with the distance. A model gives the 
 a broadcast is received on a quiet channel. Obstacles add to the log-distance path loss.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Sequence
@@ -31,7 +29,7 @@ GROUND_SLOPE: Final = 40.0  # dB of two-ray path loss for ten times the distance
 RESIDUAL_LOSS: Final = 1e-4  # share of frames that fading may take from a link with a delivery ratio of its own
 NOMINAL: Final = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
 
-Point = tuple[float, float, float]  # m
+type Point = tuple[float, float, float]  # m
 
 
 class Locator:

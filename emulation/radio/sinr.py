@@ -6,8 +6,6 @@ rate in place of its error curves. Powers are in mW.
 The work per frame covers only the other frames that reach some of the same hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from operator import attrgetter
 from typing import Final

@@ -7,8 +7,6 @@ Source: Fall and Varadhan, "The ns manual", chapter 16. Chen et al., "Overhaul o
 ns-2", MSWiM 2007, describe where these rules depart from the standard.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

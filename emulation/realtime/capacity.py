@@ -5,8 +5,6 @@ where `_benchmark` takes REFERENCE seconds. They hold for the plain build near t
 datagram, because fewer share a wake-up. Host commands are not included.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A host's share of the workload and of the corruption faults, with the same random streams as in `sim`."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

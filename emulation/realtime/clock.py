@@ -4,8 +4,6 @@ During an action, now() is the scheduled time and not the actual time. Consecuti
 spacing, and lateness does not accumulate. Between actions, now() is the latest clock reading. It never decreases.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from heapq import heappop, heappush

@@ -4,8 +4,6 @@ The medium, the supervisor and each node keep a histogram whose buckets grow by 
 percentiles. The histograms are in shared memory, so they survive the death of their process.
 """
 
-from __future__ import annotations
-
 import math
 import mmap
 from collections.abc import Iterable, Sequence

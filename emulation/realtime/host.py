@@ -1,7 +1,5 @@
 """The child processes that create a host and that become its command."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time
@@ -25,7 +23,7 @@ def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: 
     """Replace this process with a host command once the run has begun. A failure is reported on `channel`."""
     os.setpgid(0, 0)  # so that faults reach the programs that it starts
     os.nice(-kernel.NICE)  # yields to the run's own processes, even if they could not raise their priority
-    kernel.setns(namespace, kernel.CLONE_NEWNET)
+    os.setns(namespace, os.CLONE_NEWNET)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     log = os.open(plan.path / "programs" / f"{host}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     null = os.open(os.devnull, os.O_RDONLY)

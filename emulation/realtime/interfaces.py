@@ -6,8 +6,6 @@ permanent neighbors, which the kernel removes when a link goes down, are restore
 A station among access points loses its link whenever it roams. That is recorded as a change of its association.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Messages between the processes of a run: JSON objects and file descriptors over socket pairs."""
 
-from __future__ import annotations
-
 import json
 import os
 import select
@@ -41,7 +39,7 @@ class Channel:
             self._socket.sendmsg([json.dumps(message).encode()], [rights], 0 if wait else socket.MSG_DONTWAIT)
         except BlockingIOError:
             return True
-        except (BrokenPipeError, ConnectionError):
+        except BrokenPipeError, ConnectionError:
             return False
         return True
 

@@ -1,7 +1,5 @@
 """The caller's side of a real-time run: prerequisite checks, starting the supervisor, progress and Ctrl-C."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import io
@@ -102,7 +100,7 @@ def _arp_table_warning(scenario: Scenario) -> str:
     hosts = len(scenario.names)
     try:
         limit = int(Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3").read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     if scenario.netns.neighbors == "permanent" or hosts * ARP_ENTRIES <= limit:
         return ""

@@ -1,7 +1,5 @@
 """Entering the hosts of a live run, whose supervisor lists their namespace descriptors in live.json."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -50,7 +48,7 @@ class LiveRun:
             self._start = live["start"]
             self._namespaces = live["spaces"]
             self._interfaces = live.get("interfaces", {})
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             manifest = path / "manifest.json"
             if not manifest.is_file():
                 raise NotLive(f"{path}: not a run directory; give the one that `roamcast run` made") from None
@@ -77,19 +75,19 @@ class LiveRun:
         if self._namespaces[host] < 0:
             raise NotLive(f"host {host} of {self.path} is a real device behind an interface; log in there")
         kinds = [
-            (kernel.CLONE_NEWPID, f"/proc/{self._pid}/ns/pid"),
-            (kernel.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._namespaces[host]}"),
+            (os.CLONE_NEWPID, f"/proc/{self._pid}/ns/pid"),
+            (os.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._namespaces[host]}"),
         ]
         user = f"/proc/{self._pid}/ns/user"
         try:
             if os.stat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
-                kinds.insert(0, (kernel.CLONE_NEWUSER, user))
+                kinds.insert(0, (os.CLONE_NEWUSER, user))
             opened = [(kind, os.open(name, os.O_RDONLY | os.O_CLOEXEC)) for kind, name in kinds]
             for kind, descriptor in opened:
-                kernel.setns(descriptor, kind)
+                os.setns(descriptor, kind)
                 os.close(descriptor)
         # an exiting process loses its namespaces before its state changes
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             raise self._ended_error() from None
         except OSError as error:
             self._check_for(EXIT_TIMEOUT)  # an exiting supervisor also denies access
@@ -115,7 +113,7 @@ class LiveRun:
                 os.write(2, f"roamcast: {command[0]}: {error.strerror}\n".encode())
             finally:
                 os._exit(127)
-        ended = os.pidfd_open(child)
+        ended = kernel.open_process(child)
         before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # the command's to handle
         try:
             while not wait_readable(ended, POLL):

@@ -4,8 +4,6 @@ The main thread keeps the workload's schedule, and only its lateness bears on th
 own thread, so the time for which it blocks counts as the system's latency.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import signal
@@ -41,7 +39,7 @@ def run(plan: Plan, host: int, namespace: int, epoch: int, channel: Channel) -> 
     """Run the scenario's adapter for one epoch of a host, until SIGTERM or END_SIGNAL."""
     os.setpgid(0, 0)  # so that faults reach the daemons
     os.nice(max(-os.nice(0), 0))  # gives up the supervisor's priority until the system has started
-    kernel.setns(namespace, kernel.CLONE_NEWNET)
+    os.setns(namespace, os.CLONE_NEWNET)
     threading.excepthook = threading.__excepthook__  # tracebacks belong in hosts.log, whoever started the run
     trio.run(_Process(plan, host, epoch).serve, channel)
 

@@ -1,7 +1,5 @@
 """The state that all processes of a run inherit, and the interfaces that a real-time world implements."""
 
-from __future__ import annotations
-
 import select
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ With the hosts at their initial positions, each in turn broadcasts a UDP datagra
 computed here, independently of the medium. Further and longer rounds allow for lossy links and busy machines.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import time

@@ -5,8 +5,6 @@ node shares a worker with other nodes, and gets the signal as a message to that 
 run has started takes the same messages.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import resource
@@ -503,5 +501,5 @@ def wait_for(pids: Iterable[int]) -> None:
 def _kill(pid: int, number: int) -> None:
     try:
         os.kill(pid, number)
-    except (ProcessLookupError, PermissionError):
+    except ProcessLookupError, PermissionError:
         pass  # it has ended, or all that is left of a group runs as another user

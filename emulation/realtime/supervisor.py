@@ -4,8 +4,6 @@ It is the init of a pid namespace, so no process outlives it. It sends its calle
 then {"now", "published", "delivered", "hosts"} every second, and finally {"ended", ...} or {"failed"}.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import selectors

@@ -1,7 +1,5 @@
 """Whether this process runs in a guest with a virtual clock (emulation/guest), and what that means for a run."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

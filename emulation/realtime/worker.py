@@ -11,8 +11,6 @@ A process per node would spend most of its time on waking up and on cache misses
 A node that has ended is reported as {"host", "epoch", "code"}, with the exit code that its process would have had.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

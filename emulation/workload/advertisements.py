@@ -4,8 +4,6 @@ Advertisements are derived from the events, so a node never refuses an event of 
 constrains the attributes with few values and leaves the others open.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Carries out a workload: each host's local client subscribes, advertises and publishes at the planned times."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """One-to-one traffic: an event names its destination in an attribute, to which only that host subscribes."""
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Warnings about a workload, found by drawing its events exactly as the run will."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 The random streams are independent of the nodes', so every protocol and every world gets the same workload.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Gives a host's node its position from the movement, as a GPS receiver would on a real host."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

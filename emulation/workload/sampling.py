@@ -1,7 +1,5 @@
 """Samplers for the distributions in `topologies.scenario.schema.distributions`."""
 
-from __future__ import annotations
-
 import random
 from bisect import bisect_right
 from collections.abc import Callable, Mapping
@@ -17,7 +15,7 @@ from roamcast.topologies.scenario.schema.distributions import (
     Zipf,
 )
 
-Sampler = Callable[[random.Random], Scalar]
+type Sampler = Callable[[random.Random], Scalar]
 
 
 def sampler(value: Scalar | Distribution) -> Sampler:

@@ -3,8 +3,6 @@
 Each table, host and purpose has its own random stream, so adding an attribute or a host changes no other draw.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 import random

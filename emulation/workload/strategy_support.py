@@ -1,7 +1,5 @@
 """Finds a delivery that the workload expects, and that the strategy says it cannot make."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from itertools import groupby, islice
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Checks of a workload that need the node's filter language, which `topologies` does not import."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby, islice

@@ -3,8 +3,6 @@
 Worlds are loaded on demand, so the simulator does not depend on Linux.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.emulation.worlds.base import World

@@ -3,8 +3,6 @@
 `emulation.runner` runs them; `emulation.worlds` has the table of all worlds by name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
@@ -24,8 +22,8 @@ class Progress(NamedTuple):
     hosts: list[dict[str, object]] | None = None  # per-host status, in real-time worlds
 
 
-Report = Callable[[Progress], None]
-Notify = Callable[[str], None]
+type Report = Callable[[Progress], None]
+type Notify = Callable[[str], None]
 
 
 class WorldError(RoamcastError):

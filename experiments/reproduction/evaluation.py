@@ -3,8 +3,6 @@
 Each of these is a function of `Runs`. The runs that they ask for are all that is simulated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The findings of an evaluation, computed from its stored results: verdicts, curves and tables."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import groupby
@@ -79,7 +77,7 @@ class Findings:
         key = store.key(params)
         try:
             result = result_files.read(folder / f"{key}.json")
-        except (FileNotFoundError, result_files.CorruptResult):
+        except FileNotFoundError, result_files.CorruptResult:
             result = {"failed": "not there"}
         if "failed" in result:
             description = " ".join(f"{name}={value}" for name, value in params.items())

@@ -4,8 +4,6 @@ A measured block lies between `<!-- measured: COMMAND -->` and `<!-- end -->`, a
 small note at its end gives the date, the commit and the machine.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

@@ -4,8 +4,6 @@ index.md gets the table of all claims, and each evaluation's page its tables, ch
 README gets the three savings of reconciliation.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

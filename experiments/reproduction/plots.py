@@ -4,8 +4,6 @@ They have the style of report/figures.py. Its `draw` does not suit them, because
 their error bars, whereas simulated points must lie on their analytical curve.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import matplotlib

@@ -1,7 +1,5 @@
 """Samples over seeds, their means with 95% confidence intervals, and paired comparisons."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -11,7 +9,7 @@ from numpy.typing import NDArray
 
 from roamcast.analysis.comparison.confidence import estimate
 
-Sample = NDArray[np.float64]  # one value per seed, NaN if missing; arithmetic on samples pairs the runs of a seed
+type Sample = NDArray[np.float64]  # one value per seed, NaN if missing; arithmetic on samples pairs the runs of a seed
 
 
 class Point(NamedTuple):

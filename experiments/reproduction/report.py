@@ -1,7 +1,5 @@
 """The HTML report of an evaluation: the paper's claims, our measurements, the verdicts and the figures."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

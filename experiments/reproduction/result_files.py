@@ -4,8 +4,6 @@ Each run has one file, written atomically: the line `roamcast-overlay 1 SHA256`,
 covers the JSON, so a truncated or edited file is detected and its run is repeated.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from enum import Enum, auto

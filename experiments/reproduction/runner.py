@@ -4,8 +4,6 @@ The output folder holds `evaluation` (the name), results/ (one file per run), fi
 verdicts.csv and reproduction.html.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path

@@ -3,8 +3,6 @@
 A *setting* is the parameters of a simulator without the seed. Its key "seeds" is the number of runs, by default 30.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -16,8 +14,8 @@ from roamcast.experiments.studies.engine import Params, Result
 
 SEEDS = 30  # The number of runs behind each point of cugola-frey-murphy-picco-dynamic-topology, and our maximum.
 
-Quantity = Callable[[Result], float]
-Series = Callable[[Result], Iterable[tuple[float, float]]]  # returns a run's (x, y) pairs
+type Quantity = Callable[[Result], float]
+type Series = Callable[[Result], Iterable[tuple[float, float]]]  # returns a run's (x, y) pairs
 
 
 class Runs:

@@ -1,7 +1,5 @@
 """The backends of the evaluations. The name of a run's seed parameter selects its backend."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import partial

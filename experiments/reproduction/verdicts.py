@@ -1,7 +1,5 @@
 """The one rule by which every claim is judged; see `RULE`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -4,8 +4,6 @@ MEASURE counts the main metrics during the simulation. ANALYSE records the run, 
 The evaluations add their own backends.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import math

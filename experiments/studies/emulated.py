@@ -4,8 +4,6 @@ Spark cannot schedule these runs: a run in real time needs the whole machine, an
 kernel kills a worker when the sweep's process ends, and a run's guest or hosts end with their worker.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import selectors

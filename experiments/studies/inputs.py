@@ -1,7 +1,5 @@
 """The input files that scenarios name, such as traces, maps and logs. A scenario is given as its tables."""
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import os

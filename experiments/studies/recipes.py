@@ -1,7 +1,5 @@
 """What a sweep notes in a run's commit marker, so that the run can be simulated again when its records are gone."""
 
-from __future__ import annotations
-
 import copy
 import os
 import tomllib
@@ -21,7 +19,7 @@ from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.topologies.scenario.file_names import FileNames, path_values
 from roamcast.topologies.scenario.keys import Tables
 
-Recipe = dict[str, Any]
+type Recipe = dict[str, Any]
 
 
 def describe(params: Params, folder: Path, digest: Callable[[str], str]) -> Recipe:

@@ -1,7 +1,5 @@
 """The records of one run of a study: those that the sweep kept, or else those of a new simulation with its seed."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import tomllib
@@ -21,7 +19,7 @@ from roamcast.migrations.tables import is_earlier
 from roamcast.topologies import Scenario
 
 DIGEST_LENGTH = 6  # of the code, in the name of a repeated run's directory
-Notify = Callable[[str], None]
+type Notify = Callable[[str], None]
 
 
 def with_records(run: RunSummary, notify: Notify) -> tuple[RunSummary, list[Diagnostic]]:

@@ -1,7 +1,5 @@
 """The key of a run, and the lock on the folder of an evaluation or a study."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

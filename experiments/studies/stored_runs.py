@@ -1,7 +1,5 @@
 """The finished runs of a study. A run is finished when its commit marker is in the study's warehouse."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

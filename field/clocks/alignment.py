@@ -7,8 +7,6 @@ because hosts part and their clocks drift. Isolated incarnations are placed by t
 and are excluded otherwise.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from bisect import bisect_right
@@ -37,7 +35,7 @@ WALL = "wall clock"
 _ISOLATED = "it exchanged no datagram with the others"
 
 # number of rejected samples, and their largest deviation (s)
-Outliers = dict[Pair, tuple[int, float]]
+type Outliers = dict[Pair, tuple[int, float]]
 
 
 @dataclass
@@ -97,9 +95,9 @@ class _Edge(NamedTuple):
         return _Edge(at, tuple(-o for o in self.offsets), self.error, self.method)
 
 
-Network = Mapping[IncarnationId, Observations]
-Clocks = Mapping[IncarnationId, Clock]
-_Edges = Mapping[IncarnationId, Mapping[IncarnationId, _Edge]]
+type Network = Mapping[IncarnationId, Observations]
+type Clocks = Mapping[IncarnationId, Clock]
+type _Edges = Mapping[IncarnationId, Mapping[IncarnationId, _Edge]]
 
 
 class Walk(NamedTuple):

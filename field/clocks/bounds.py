@@ -5,8 +5,6 @@ along a chain of hosts, so the shortest path gives the tightest (Patt-Shamir and
 synchronization, 1994). The bounds hold as long as MAX_DRIFT and MAX_WANDER do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -18,9 +16,9 @@ GRID_STEP = 2.0  # s between the times at which chains are searched
 MAX_RATE_SAMPLES = 64  # bounds of each side from which a rate is found
 MAX_CELLS = 1 << 21  # limits the memory of one search
 
-IncarnationId = tuple[int, int]  # node, boot epoch
-Pair = tuple[IncarnationId, IncarnationId]
-Bound = tuple[float, float]  # (local time, upper or lower bound on the offset)
+type IncarnationId = tuple[int, int]  # node, boot epoch
+type Pair = tuple[IncarnationId, IncarnationId]
+type Bound = tuple[float, float]  # (local time, upper or lower bound on the offset)
 
 
 class Timeline(NamedTuple):

@@ -5,8 +5,6 @@ Forging is cheap, so a majority proves nothing; but genuine bounds cluster, and 
 estimate therefore follows the cluster, and the error covers the rejected bounds unless they are clearly false.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -23,7 +21,7 @@ QUEUING_DELAY = 1.0  # s of extra delay that indicate queuing
 SLACK = 3 * WINDOWS[0] * MAX_DRIFT  # s by which true bounds of neighboring windows may contradict each other
 QUORUM = 2  # bounds per direction that confirm an offset
 
-Delays = tuple[list[Bound], list[Bound]]  # samples of one direction: datagrams, events
+type Delays = tuple[list[Bound], list[Bound]]  # samples of one direction: datagrams, events
 
 
 class Inliers(NamedTuple):

@@ -4,8 +4,6 @@ The monotonic clock of the records stops during suspend, so the wall clock appea
 the same locally, but only a suspension changes the offset to other nodes.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

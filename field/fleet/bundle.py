@@ -1,7 +1,5 @@
 """The files that configure a device: keys, node.toml, the workload and systemd units."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

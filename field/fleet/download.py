@@ -3,8 +3,6 @@
 The copies are kept in FLEET.records/RUN/ID/. Devices are only read.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

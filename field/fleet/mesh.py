@@ -1,12 +1,10 @@
 """The laptop's side of the management protocol. Every device that SSH reaches is a gateway to the others."""
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -24,8 +22,6 @@ ASK_INTERVAL = 0.5  # Seconds between requests for a gateway's reports.
 MISSED_POLLS = 3  # Unanswered polls after which a device counts as out of reach.
 COMMAND_TIMEOUT = 120.0  # Seconds in which a device that answers must follow a command.
 _REPORT = TypeAdapter(Report)
-
-T = TypeVar("T")
 
 
 class Relayed(NamedTuple):
@@ -71,7 +67,7 @@ def remote_devices(session: Session) -> list[Device]:
     return [device for device in session.fleet.devices if has_gateway and device in session.unreachable]
 
 
-def each_with_survey(session: Session, step: Callable[[Connection], T]) -> tuple[dict[Device, T], Survey]:
+def each_with_survey[T](session: Session, step: Callable[[Connection], T]) -> tuple[dict[Device, T], Survey]:
     """Run a step like `Session.each`. While SSH waits for some devices, the others poll for them.
 
     A dead device thus costs only the longest of three times: the step's, SSH's and the mesh's.

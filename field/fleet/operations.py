@@ -1,12 +1,10 @@
 """Deploys, starts and stops a fleet. Repeating an operation changes only the devices that still need it."""
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcast.field.fleet import FleetError, bundle, mesh, start_plan, status, wheelhouse
 from roamcast.field.fleet.config import Device, Fleet
@@ -18,8 +16,6 @@ from roamcast.field.fleet.ssh import Connection
 from roamcast.field.fleet.wheelhouse import Platform
 from roamcast.migrations import fleet as fleet_format
 from roamcast.node.host.files import atomic_write
-
-T = TypeVar("T")
 
 
 class Started(NamedTuple):
@@ -155,7 +151,7 @@ def _relayed(session: Session, followed: list[Device], outcome: str) -> dict[Dev
     return dict.fromkeys(followed, f"{outcome}, over the mesh")
 
 
-def _staggered(session: Session, step: Callable[[Connection], T], devices: list[Device]) -> dict[Device, T]:
+def _staggered[T](session: Session, step: Callable[[Connection], T], devices: list[Device]) -> dict[Device, T]:
     """Run a step on one radio first, because ad hoc radios that start together each create their own cell."""
     first = [device for device in devices if device.radio][:1]
     return session.each(step, first) | session.each(step, [device for device in devices if device not in first])

@@ -1,19 +1,15 @@
 """Parallel steps on all devices of a fleet, in which a device that fails drops out and the others carry on."""
 
-from __future__ import annotations
-
 import pwd
 import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
-from typing import Self, TypeVar
+from typing import Self
 
 from roamcast.field.fleet import FleetError, Unreachable
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.ssh import CONNECT_TIMEOUT, Connection, PasswordSource
-
-T = TypeVar("T")
 
 
 class Session:
@@ -46,7 +42,7 @@ class Session:
         for connection in list(self._connections.values()):
             connection.close()
 
-    def each(self, step: Callable[[Connection], T], devices: Iterable[Device] | None = None) -> dict[Device, T]:
+    def each[T](self, step: Callable[[Connection], T], devices: Iterable[Device] | None = None) -> dict[Device, T]:
         """Run a step on all devices that have not failed, or on some of them. Return the successful results."""
         if devices is None:
             devices = self.fleet.devices

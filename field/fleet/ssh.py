@@ -3,8 +3,6 @@
 The agent's source and all requests travel on standard input, so no key or password appears in a command line.
 """
 
-from __future__ import annotations
-
 import getpass
 import json
 import pwd
@@ -19,7 +17,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 from roamcast.field.fleet import FleetError, Unreachable
 from roamcast.field.fleet.config import Device
@@ -37,9 +35,7 @@ _PROMPT = PREFIX + '{"password": true}\n'
 _SCRIPT = f'[ "$(id -u)" = 0 ] || set -- sudo -S -p {shlex.quote(_PROMPT)} "$@"; exec "$@" "$SSH_CONNECTION" 2>&1'
 _COMMAND = shlex.join(["sh", "-c", _SCRIPT, "sh", "python3", "-I", "-c", _LOADER])
 
-P = ParamSpec("P")
-T = TypeVar("T")
-PasswordSource = Callable[[], str | None]  # returns the password for sudo, or None if nobody can be asked
+type PasswordSource = Callable[[], str | None]  # returns the password for sudo, or None if nobody can be asked
 
 
 def prompt_for_password() -> str | None:
@@ -110,7 +106,7 @@ class Connection:
         except NewerFormatError as error:
             raise FleetError(str(error)) from None
 
-    def call(self, function: Callable[P, T], /, *arguments: P.args, **keywords: P.kwargs) -> T:
+    def call[**P, T](self, function: Callable[P, T], /, *arguments: P.args, **keywords: P.kwargs) -> T:
         """Run a function of the agent on the device. Arguments and result must be JSON values."""
         with self._call_lock:
             self._send(json.dumps([function.__name__, arguments, keywords]))

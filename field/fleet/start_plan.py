@@ -1,7 +1,5 @@
 """The decisions of `fleet start`, as pure functions of the devices' states. operations.py executes them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime

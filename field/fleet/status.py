@@ -1,7 +1,5 @@
 """The state of a fleet's devices, for `fleet status` and the live map."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """The systemd units of a device. Every service that handles input from the radio runs in a sandbox."""
 
-from __future__ import annotations
-
 import json
 
 from roamcast.field.fleet.device import agent

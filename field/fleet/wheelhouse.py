@@ -1,7 +1,5 @@
 """The software for the devices: downloaded wheels of the dependencies, and an archive of the running Roamcast."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -3,8 +3,6 @@
 The simulator's own driver draws the calls, so a fleet and a simulation publish the same events at the same times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partialmethod
 from types import SimpleNamespace

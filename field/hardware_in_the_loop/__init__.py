@@ -8,8 +8,6 @@ records   brings a device's records into the run's time
 checks    the reasons why a device makes a run invalid
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """Finds the faults of a real device and of its link in the device's records."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds the interface of a device that a local interface leads to, by sending probes. Radios first join one cell."""
 
-from __future__ import annotations
-
 import io
 import os
 import socket

@@ -1,7 +1,5 @@
 """Compares a device's clock with this machine's throughout a run. These requests also keep the device's lease."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ To the supervisor, a device is a worker with one host (emulation/realtime/worker
 rules, and the device's clock plays no part in when a fault happens.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 import time

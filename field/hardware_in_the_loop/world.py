@@ -1,7 +1,5 @@
 """A real-time run whose real devices are installed, started, stopped and collected over SSH."""
 
-from __future__ import annotations
-
 import signal
 import tempfile
 import time
@@ -9,7 +7,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcast.emulation import addresses
 from roamcast.emulation.realtime.launcher import RealTimeRun
@@ -40,7 +38,6 @@ from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.inputs.churn import churn
 from roamcast.util import sudo
 
-T = TypeVar("T")
 RUN_ID = "emulated"  # The devices keep the latest run under this name, which `fleet collect` passes over.
 
 
@@ -156,7 +153,9 @@ class RunWithDevices:
             self._run.device_channels[device.id] = relay.supervisor_end
         self._notify("the devices are ready; their deliveries are counted only after the run")
 
-    def _require(self, session: Session, step: Callable[[Connection], T], devices: list[Device] | None = None) -> None:
+    def _require[T](
+        self, session: Session, step: Callable[[Connection], T], devices: list[Device] | None = None
+    ) -> None:
         """Run a step that must succeed on every device. Raises Refusal, or KeyboardInterrupt after Ctrl-C."""
         session.each(step, devices)
         if self.stopping:

@@ -1,7 +1,5 @@
 """The interface between a trace format and the rest of the package."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,7 +17,7 @@ from roamcast.mobility.movement import Movement
 
 HEAD_BYTES = 1 << 16
 HEAD_LINES = 40
-Files = Mapping[Path, str | bytes]
+type Files = Mapping[Path, str | bytes]
 
 
 class Match(Enum):

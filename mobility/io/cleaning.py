@@ -4,8 +4,6 @@ Each step has a default, which an option overrides, and adds a phrase to the sum
 fixes, spikes) are cleaned earlier, in samples.py.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from roamcast.mobility.io.base import Format, Source

@@ -1,7 +1,5 @@
 """Reduces a movement to the features that a format supports, and reports the losses."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -3,8 +3,6 @@
 The name only decides between formats that the content allows. A table that could mean several things is refused.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

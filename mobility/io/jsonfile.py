@@ -1,7 +1,5 @@
 """Reads a JSON file, with errors that name the file and the line."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any
@@ -24,5 +22,5 @@ def read_json(path: Path) -> Any:
     except json.JSONDecodeError as error:
         problem = f"found invalid or truncated JSON at column {error.colno}; export the file again"
         raise TraceError(path, error.lineno, problem) from None
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         raise TraceError(path, None, "found extremely deep nesting or long numbers; export the file again") from None

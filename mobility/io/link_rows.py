@@ -1,7 +1,5 @@
 """Collects and checks the rows of a link table for the readers of all formats."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

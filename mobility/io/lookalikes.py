@@ -1,7 +1,5 @@
 """Identifies files that resemble a trace, so that an error can name their format and the way to convert them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from itertools import islice

@@ -1,7 +1,5 @@
 """How to read a trace. Each option is a key of [mobility], a keyword of `mobility.read` and a command-line flag."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Annotated, Any, Literal, NamedTuple
 

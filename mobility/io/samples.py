@@ -1,7 +1,5 @@
 """Collects the positions that a reader parses, cleans them, and builds the movement."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from bisect import bisect_right

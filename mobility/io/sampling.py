@@ -1,7 +1,5 @@
 """Samples a movement for the writers: positions at a fixed step, or the waypoints of each presence interval."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -4,8 +4,6 @@ Files are read as streams within bounds, so neither a file of gigabytes nor a sm
 gigabytes exhausts memory.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import lzma
@@ -99,7 +97,7 @@ class _BoundedReader(io.RawIOBase):
     def readinto(self, buffer: WriteableBuffer) -> int:
         try:
             count = self._stream.readinto(buffer)
-        except (gzip.BadGzipFile, EOFError, zlib.error):
+        except gzip.BadGzipFile, EOFError, zlib.error:
             raise TraceError(self._path, None, "damaged gzip file; download or create it again") from None
         except lzma.LZMAError:
             found = f"damaged xz file, or one that needs more than {XZ_MEMORY >> 20} MiB to unpack"

@@ -1,7 +1,5 @@
 """Reads and writes traces in any format of the registry."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path

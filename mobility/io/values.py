@@ -1,12 +1,10 @@
 """Numbers and timestamps in trace files."""
 
-from __future__ import annotations
-
 import math
 import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -17,7 +15,7 @@ _DATE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)"
 _ZONE = r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
-_Numbers = TypeVar("_Numbers", float, np.ndarray)
+_FRACTION_AFTER_COLON = re.compile(r"(\d\d:?\d\d:?\d\d):(?=\d{3})")  # as in 00:00:01:037Z, which some loggers write
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _DIVISORS = {1e-3: 1e3, 1e-6: 1e6, 1e-9: 1e9}  # dividing is exact where multiplying is not: 3e10 * 1e-9 > 30
 
@@ -36,7 +34,7 @@ def quote(word: str) -> str:
     return '"' + "".join(character if character.isprintable() else "?" for character in word[:40]) + '"'
 
 
-def scaled(value: _Numbers, unit: float) -> _Numbers:
+def scaled[Numbers: (float, np.ndarray)](value: Numbers, unit: float) -> Numbers:
     """Multiply one number or many by `unit`."""
     return value / _DIVISORS[unit] if unit in _DIVISORS else value * unit
 
@@ -69,6 +67,7 @@ def timestamp(path: Path, line: int, word: str) -> float:
     """Return a date and time in ISO 8601 as s since 1970; without a zone, it is UTC. Raises TraceError."""
     text = word.strip()
     is_iso = _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text)
+    text = _FRACTION_AFTER_COLON.sub(r"\1.", text)
     try:
         moment = datetime.fromisoformat(text if is_iso else "")
     except ValueError:

@@ -4,8 +4,6 @@ Entity declarations are refused, so nothing expands and no other file is opened.
 namespace, or of none, has its plain name as its tag. Any other has a prefix, so no reader takes it for its own.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -96,7 +94,7 @@ class _Parser:
                 raise Truncated(self._path, error.lineno, problem) from None
             found = f"found malformed XML ({expat.ErrorString(error.code)})"
             raise FormatMismatch(self._path, error.lineno, f"{found}; correct it, or export it again") from None
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             raise self._error("found an unsupported encoding; save the file as UTF-8") from None
         self._fed += len(chunk)
         self._done = max(self._done, self._expat.CurrentByteIndex)

@@ -4,8 +4,6 @@ Royer, Melliar-Smith and Moser, "An analysis of the optimum node density for ad 
 no closed form for the steady-state position in a rectangle, so the first `ignore` seconds are discarded.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from random import Random

@@ -6,8 +6,6 @@ mean. Position, heading and speed start uniform, which is the exact steady state
 The other settings rely on `ignore`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from random import Random

@@ -5,8 +5,6 @@ group. Reference points start exactly in the steady state; offsets and membershi
 complex numbers here.
 """
 
-from __future__ import annotations
-
 import cmath
 import math
 from bisect import bisect_right

@@ -7,8 +7,6 @@ sequence of stretches (`updateDist` meters, then perhaps a pause), and a random 
 probability proportional to its duration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Literal

@@ -1,7 +1,5 @@
 """The base class of the mobility models, with the parameter types and checks that they share."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Random draws and path geometry that several models share. Units are s, m, m/s and radians."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Generator, Iterable, Iterator
@@ -11,8 +9,8 @@ import numpy as np
 
 from roamcast.mobility.trajectory import Trajectory
 
-Pair = tuple[float, float]
-Waypoint = tuple[float, float, float]  # t, x, y
+type Pair = tuple[float, float]
+type Waypoint = tuple[float, float, float]  # t, x, y
 
 
 def random_streams(count: int, seed: int, purpose: str = "mobility") -> Iterator[Random]:

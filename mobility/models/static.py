@@ -4,8 +4,6 @@ These are the lattice and random networks of Li, Blake, De Couto, Lee and Morris
 networks" (2001). Density levels are BonnMotion's.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import ClassVar, Literal

@@ -5,8 +5,6 @@ position and heading are uniform and independent (Le Boudec and Vojnović, "Perf
 class of mobility models", 2005), so hosts start exactly in it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from random import Random

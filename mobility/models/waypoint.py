@@ -10,8 +10,6 @@ Johnson and Maltz, "Dynamic source routing in ad hoc wireless networks" (1996). 
   performance comparison of multi-hop wireless ad hoc network routing protocols" (1998), section 4.1.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ urban environments", WONS 2011. Shapely's index finds the footprints near a line
 many lines at once, because a geometric intersection does not tell a line that crosses a wall from one that grazes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """One feature of a map file, and the limits and tag rules that the readers share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -22,7 +20,7 @@ _AREA_TAGS = """
     railway=roundhouse waterway=riverbank waterway=dock waterway=boatyard waterway=dam natural=water
 """.split()  # exceptions to _LINE_TAGS
 
-Tags = Mapping[str, object]
+type Tags = Mapping[str, object]
 
 
 class Feature(NamedTuple):

@@ -1,7 +1,5 @@
 """Reads the polygons and lines of a GeoJSON file (RFC 7946)."""
 
-from __future__ import annotations
-
 import re
 import reprlib
 from collections.abc import Iterator

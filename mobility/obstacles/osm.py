@@ -1,7 +1,5 @@
 """Reads the ways and multipolygon relations of an OSM XML file (wiki.openstreetmap.org/wiki/OSM_XML)."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -29,7 +27,7 @@ MAX_ELEMENTS = 3 * MAX_CORNERS  # a corner takes a node and a reference to the n
 _OUTSIDE = -1  # the index of the unbounded face
 _NEUTRAL_KEYS = {"type", "name", "note", "source", "created_by", *LOSS_KEYS}  # these do not classify a feature
 
-Point = tuple[float, float]  # longitude, latitude
+type Point = tuple[float, float]  # longitude, latitude
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """Selects the obstacles among the features of a map file, assigns their losses and projects them to meters."""
 
-from __future__ import annotations
-
 import math
 import reprlib
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -36,8 +34,8 @@ OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "o
 _BARRIER_KEYS = ("barrier", "wall", "fence_type", "material", "height")  # these do not describe the enclosed ground
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 
-Loss = tuple[float, float]  # dB per wall, dB per meter inside
-_Key = tuple[bytes, float, float]  # a normalized shape and its losses
+type Loss = tuple[float, float]  # dB per wall, dB per meter inside
+type _Key = tuple[bytes, float, float]  # a normalized shape and its losses
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,6 @@ Corners are in the meters of the road network, like those of SUMO's traces, or i
 <location> relates the two: the network's meters are a projection of the degrees, plus an offset.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

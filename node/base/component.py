@@ -1,7 +1,5 @@
 """The base class through which a part of a node declares its message handlers and receives notifications."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -10,9 +8,9 @@ from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, Peer, Route
 
 # A component's message handlers, by message type. The second argument is the message.
-HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
-LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # from a link's channel
-RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # source-routed to this node
+type HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
+type LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # from a link's channel
+type RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # source-routed to this node
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

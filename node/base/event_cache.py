@@ -9,8 +9,6 @@ and retained. A full store first drops expired events, and then evicts from the 
 class starves another.
 """
 
-from __future__ import annotations
-
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
@@ -25,7 +23,7 @@ from roamcast.node.wire.options import options_of
 
 SWEEP_INTERVAL: Final = 5.0  # s between a full store's searches for expired events
 
-Key = tuple[int, int, int]  # an EventId
+type Key = tuple[int, int, int]  # an EventId
 
 
 class CachedEvent:

@@ -1,7 +1,5 @@
 """The node's access to its storage: group commit (DeWitt et al., SIGMOD 1984), and recovery from errors."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable
 

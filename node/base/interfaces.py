@@ -6,8 +6,6 @@ their collaborators as these types. A lower layer notifies a higher one through 
 The interfaces that serve each received datagram are base classes, because compiled code calls only those directly.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Collection, Sequence
@@ -24,7 +22,7 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
 
-Digest = tuple[NodeId, int, int, bytes]  # neighbor, link token, channel position, digest of the announced filters
+type Digest = tuple[NodeId, int, int, bytes]  # neighbor, link token, channel position, digest of the announced filters
 
 
 class TreeStatus(NamedTuple):
@@ -267,7 +265,7 @@ class Exchanger(Protocol):
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
-FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it was added
+type FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it was added
 
 
 class Advertiser(Protocol):
@@ -304,8 +302,10 @@ class Delivery(Protocol):
         """
 
 
-EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
-ForwardEvent = Callable[[AnyEvent, None, list[LinkId], float], object]  # sends a late event, with its publication time
+type EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
+type ForwardEvent = Callable[
+    [AnyEvent, None, list[LinkId], float], object
+]  # sends a late event, with its publication time
 
 
 class BackfillSender(Protocol):

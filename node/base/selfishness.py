@@ -4,8 +4,6 @@ Source: the first model of Michiardi and Molva, "Simulation-based analysis of se
 networks" (2002). Its neighbors do not detect such a node.
 """
 
-from __future__ import annotations
-
 from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.wire.events import AnyEvent, record_fields
 

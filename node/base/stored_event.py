@@ -4,8 +4,6 @@ It is a CBOR array: TAG, then the values of FIELDS, without the optional ones at
 needs a new version in migrations/node_log.py.
 """
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 import cbor2

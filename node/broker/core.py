@@ -51,8 +51,8 @@ from roamcast.node.wire.events import AnyEvent, id_of, key_of
 if TYPE_CHECKING:
     from roamcast.node.recovery.gossip.base import Gossip
 
-StrategyFactory = Callable[[Context], Strategy]
-ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
+type StrategyFactory = Callable[[Context], Strategy]
+type ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
 
 # The replaceable components, by their names in schema/config.toml.
 STRATEGIES: Mapping[str, StrategyFactory] = implementations("strategy")

@@ -4,8 +4,6 @@ The fault model is that of jaeger-self-managing-thesis, section 3.2.2. Only a wo
 inject a fault: no message, control request or configuration key leads here.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Mapping, Sequence
@@ -28,7 +26,7 @@ REJOIN_WINDOW = 10.0  # s after a restart during which a former neighbor's new l
 EVENT_CARRIERS = (*wire.EVENTS, wire.Late, wire.InColor)
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
-SavedTable = Mapping[str, Sequence[str]]
+type SavedTable = Mapping[str, Sequence[str]]
 
 
 class Injection(NamedTuple):

@@ -7,8 +7,6 @@
    events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.node.base.interfaces import Neighborhood

@@ -1,9 +1,6 @@
 """Checks plug-ins before a node starts, so that a mistake gives a clear error instead of a crash or a wrong result."""
 
-from __future__ import annotations
-
 import ast
-import inspect
 import random
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
@@ -18,7 +15,7 @@ from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.link.auth import signing
 from roamcast.node.reconcile import Reconciler
-from roamcast.node.routing.constructor import takes_context
+from roamcast.node.routing.constructor import signature, takes_context
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.tree_strategy import TreeStrategy
@@ -125,7 +122,7 @@ def _constructor_mistakes(source: Source, kind: _Kind) -> Iterator[Mistake]:
     if constructor is None:
         return
     try:
-        inspect.signature(cls.__init__).bind("self", "ctx")
+        signature(cls.__init__).bind("self", "ctx")
     except TypeError:
         yield source.mistake_in("__init__", f"the node cannot pass these arguments to __init__; {kind.constructor}")
         return

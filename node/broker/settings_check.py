@@ -8,8 +8,6 @@ here; `roamcast fleet collect` compares all shared settings.
 Nodes with different trees or roots form no link. Their beacons and unhandled messages reveal the difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.node import schema, wire

@@ -5,8 +5,6 @@ the waiting callers watches the socket for all (Leader/Followers; Schmidt et al.
 that yields a `Waiter` whenever the caller must sleep.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import threading
@@ -14,7 +12,7 @@ from collections.abc import Callable, Generator, Mapping
 from pathlib import Path
 from socket import socket as Socket
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from roamcast.node.client.core import CatchUp, Request, Session, check_max_wait, log, open_checkpoint, unlocked
 from roamcast.node.client.errors import CheckpointError, ClientError
@@ -42,11 +40,7 @@ class Waiter:
             self.socket.close()
 
 
-T = TypeVar("T")
-W = TypeVar("W", bound=Waiter)
-
-
-class BaseClient(Generic[W]):
+class BaseClient[W: Waiter]:
     """A session and its callers."""
 
     _create_waiter: Callable[[], W]
@@ -147,7 +141,7 @@ class BaseClient(Generic[W]):
         return self._session.denied
 
     # ---- calls -----------------------------------------------------------------------------------------------------
-    def _connecting(self) -> Generator[W, None, None]:
+    def _connecting(self) -> Generator[W]:
         if not (yield from self._until(lambda: self.connected or None, self._timeout)):
             raise self._session.timeout_error(self._timeout)
 
@@ -198,7 +192,7 @@ class BaseClient(Generic[W]):
         return bool(self._session.ended and self._session.greeting) and not isinstance(error, CheckpointError)
 
     # ---- waiting ---------------------------------------------------------------------------------------------------
-    def _until(
+    def _until[T](
         self, result: Callable[[], T | None], timeout: float, request: Request | None = None
     ) -> Generator[W, None, T | None]:
         """Advance the connection until `result` returns a value, and return that. Return None after `timeout` s."""

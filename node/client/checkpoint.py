@@ -1,7 +1,5 @@
 """A durable subscriber's progress, from which it continues after a restart (docs/concepts/guarantees.md)."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Collection

@@ -3,8 +3,6 @@
 A cursor is written after each event, but not synced. A power cut may therefore repeat the last events, but loses none.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,15 +3,13 @@
 Only one request is in flight at a time, so a lost connection leaves at most one publication in doubt.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError, RefusedError
@@ -21,13 +19,12 @@ from roamcast.node.host.control import protocol
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.schema.max_wait import MAX_WAIT
 
-CatchUp = bool | str | Path | Checkpoint
-T = TypeVar("T")
+type CatchUp = bool | str | Path | Checkpoint
 
 log = logging.getLogger("roamcast")
 
 
-def unlocked(
+def unlocked[T](
     lock: threading.RLock | threading.Condition, callback: Callable[[T], object] | None
 ) -> Callable[[T], object] | None:
     """Wrap a program's callback so that it runs without the client's lock, because it may block or call the client.

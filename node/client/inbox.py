@@ -1,7 +1,5 @@
 """The events that a client has received and its program has not yet taken, or not yet confirmed."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -17,7 +15,7 @@ MAX_QUEUED_EVENTS = 4096  # Events of ordinary subscriptions that wait for the p
 MAX_QUEUED_VALUES = 1 << 17  # The same for retained values, of which a subscription may bring a whole store.
 MAX_QUEUED_BYTES = 64 << 20  # Bytes of the payloads of both.
 
-OnGap = Callable[[Gap], object]
+type OnGap = Callable[[Gap], object]
 
 
 class _Item(NamedTuple):

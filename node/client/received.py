@@ -1,7 +1,5 @@
 """An event, as a program receives it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Connects a session to the node's Unix socket without blocking. The two clients differ only in how they wait."""
 
-from __future__ import annotations
-
 import math
 import os
 from contextlib import suppress

@@ -5,8 +5,6 @@ returns the filters that a value violates, and the remaining filters match. The 
 of columns, and hardly with the number of filters.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
@@ -19,8 +17,8 @@ MAX_SPARSE = 8  # slots per value up to which a tuple is smaller than a bitmap
 FEW_MATCHES = 8  # up to this, `_low_bits` is faster than `_bits`
 MAX_HOP_BITMAPS = 64  # a block with more hops keeps no bitmap per hop
 
-Hops = dict[Hashable, None]
-_Key = tuple[str, str | None, str]  # of a column: attribute, type, operator
+type Hops = dict[Hashable, None]
+type _Key = tuple[str, str | None, str]  # of a column: attribute, type, operator
 
 
 class Entry:

@@ -3,17 +3,12 @@
 It is bounded in bytes, because it keeps filters alive after they leave all tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from roamcast.node.filters.language import Filter
 
-R = TypeVar("R")
 
-
-class Cached(Generic[R]):
+class Cached[R]:
     """Caches results until their arguments take `max_bytes` encoded bytes, and then clears the cache."""
 
     def __init__(self, function: Callable[..., R], max_bytes: int) -> None:
@@ -38,5 +33,5 @@ class Cached(Generic[R]):
         self._size = 0
 
 
-def cached(max_bytes: int) -> Callable[[Callable[..., R]], Cached[R]]:
+def cached[R](max_bytes: int) -> Callable[[Callable[..., R]], Cached[R]]:
     return lambda function: Cached(function, max_bytes)

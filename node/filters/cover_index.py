@@ -7,8 +7,6 @@ these tests, and leaves the rest to `covers`. It ignores patterns, `!=` and stri
 It must miss no cover, even between adjacent doubles: a withdrawn filter has to find all the filters that it replaced.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Generator, Hashable, Iterable
@@ -19,10 +17,10 @@ from roamcast.node.filters.caching import cached
 from roamcast.node.filters.covering import comparison_cost, dominates, is_degenerate
 from roamcast.node.filters.language import Filter, type_of
 
-Bounds = tuple[float, float]
-Member = tuple[int, float, float]  # a filter's serial number and bounds
+type Bounds = tuple[float, float]
+type Member = tuple[int, float, float]  # a filter's serial number and bounds
 # By attribute, or by attribute and value. Most buckets have one member, so sorted lists take half the memory of dicts.
-Buckets = dict[Hashable, list[Member]]
+type Buckets = dict[Hashable, list[Member]]
 UNBOUNDED = -math.inf, math.inf
 
 

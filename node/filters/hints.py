@@ -1,7 +1,5 @@
 """Hints for syntax errors in filters: common operators of other languages, and MQTT topics."""
 
-from __future__ import annotations
-
 import re
 
 from roamcast.node.filters.language import quoted

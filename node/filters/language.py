@@ -23,8 +23,8 @@ from typing import Any
 
 import cbor2
 
-Value = str | int | float | bool | bytes
-Attributes = Mapping[str, Value]
+type Value = str | int | float | bool | bytes
+type Attributes = Mapping[str, Value]
 
 MAX_ATTRIBUTES = 128  # of an event
 MAX_NAME = 64  # bytes of UTF-8
@@ -40,8 +40,8 @@ PATTERNS = ("prefix", "suffix", "contains")
 OPERATORS = ("=", "!=", *ORDERINGS, *PATTERNS, "exists", "in")
 _RANK = {op: rank for rank, op in enumerate(OPERATORS)}
 
-Wire = tuple[tuple[str | Value, ...], ...]  # of a filter
-Test = Callable[[Any], bool]
+type Wire = tuple[tuple[str | Value, ...], ...]  # of a filter
+type Test = Callable[[Any], bool]
 
 
 class FilterError(ValueError):

@@ -4,16 +4,14 @@ The result depends only on the set, never on the order in which the filters arri
 possible one: filters are compared only within small groups, so that the work grows about linearly with their number.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Hashable, Iterable, Iterator
 
 from roamcast.node.filters.covering import comparison_cost, merge
 from roamcast.node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
-Group = tuple[Filter, ...]
-Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
-MergeCache = dict[Group, Merged]
+type Group = tuple[Filter, ...]
+type Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
+type MergeCache = dict[Group, Merged]
 
 _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can find
 # Sorting a filter into the result costs this many steps of the work budget.

@@ -7,8 +7,6 @@ the *template*: JSON text with a 0 in place of each such value, split over the a
     {"id": 7, "gps.lat": 52.5, "$0": '{"gps":{"lat":0,"alt":null}}'}
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -12,8 +12,6 @@ Keywords are case-insensitive. A name that is a keyword, or has other characters
 filter without constraints, which matches every event. language.py defines the meaning.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple, NoReturn
 

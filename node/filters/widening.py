@@ -5,8 +5,6 @@ adjacent ones that differ least. Topics thus become their longest common prefixe
 gaps.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from itertools import pairwise

@@ -11,8 +11,6 @@ strings or bytes is only tried on the values that the compared filters name, and
 A measurement can take seconds, so it is a generator that yields the cost of each step (node/util/workqueue.py).
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Generator, Iterable, Iterator, Sequence
@@ -22,8 +20,8 @@ from roamcast.node.filters.caching import Cached
 from roamcast.node.filters.covering import comparison_cost, overlaps
 from roamcast.node.filters.language import Constraint, Filter, Value
 
-Zone = frozenset[Filter]
-Shares = dict[int, float]  # of the event space, by a bitmap of filters
+type Zone = frozenset[Filter]
+type Shares = dict[int, float]  # of the event space, by a bitmap of filters
 Size = Generator[int, None, float]
 EMPTY_ZONE: Zone = frozenset()
 

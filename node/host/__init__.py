@@ -1,13 +1,11 @@
 """Runs a node on a real Linux host. All of the node's I/O is here.
 
-daemon, environment, reactor, timerfd    the process and its event loop
+daemon, environment, reactor             the process and its event loop
 settings, startup, checks, systemd       its configuration and start
 identity, boot, sqlite_storage, files    its state on the disk
 gpsd, contacts, schedule                 its position, the nodes that it hears, and the desk replay
 control, keys, network, recording        see these packages
 """
-
-from __future__ import annotations
 
 import contextlib
 import os

@@ -3,8 +3,6 @@
 Only the search for a host with the same address needs root, and only if no node is running.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """The `Environment` of a real host: the monotonic clock, the reactor's timers, the UDP transport and the record log."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 import time

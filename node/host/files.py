@@ -1,7 +1,5 @@
 """File operations that survive power cuts, and that do not overwrite unrelated files."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

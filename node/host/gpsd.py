@@ -1,7 +1,5 @@
 """Reads the host's position from gpsd, whose protocol is one JSON object per line over TCP (gpsd_json(5))."""
 
-from __future__ import annotations
-
 import json
 import math
 import socket

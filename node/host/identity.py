@@ -1,7 +1,5 @@
 """A real node's identity: the epoch, which tells its incarnations apart, and the state file, which names its owner."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from pathlib import Path

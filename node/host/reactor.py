@@ -15,12 +15,10 @@ import select
 from collections import deque
 from collections.abc import Awaitable, Callable
 from heapq import heapify, heappop, heappush
-from time import monotonic
+from time import CLOCK_MONOTONIC, monotonic
 from typing import Any, Final
 
 import trio
-
-from roamcast.node.host.timerfd import TimerFd
 
 # The same bits as EPOLLIN and EPOLLOUT, which macOS lacks. `fleet` imports this module there.
 READ: Final = select.POLLIN
@@ -51,8 +49,8 @@ class Reactor:
 
     def __init__(self) -> None:
         self._epoll = select.epoll()
-        self._alarm = TimerFd()
-        self._epoll.register(self._alarm.fd, READ | select.EPOLLET)  # edge-triggered, so it need not be read
+        self._alarm = os.timerfd_create(CLOCK_MONOTONIC, flags=os.TFD_NONBLOCK | os.TFD_CLOEXEC)
+        self._epoll.register(self._alarm, READ | select.EPOLLET)  # edge-triggered, so it need not be read
         self._alarm_due = math.inf
         self._waiting = False
         self._watchers: dict[int, Callback] = {}
@@ -97,7 +95,7 @@ class Reactor:
             self._waiting = False
             self._watchers.clear()
             self._epoll.close()
-            self._alarm.close()
+            os.close(self._alarm)
 
     def run_as_host(self, main: Callable[[], Awaitable[None]]) -> None:
         """Replace `trio.run` for a process's whole life: run `main` with trio as a guest, and raise its error.
@@ -147,7 +145,7 @@ class Reactor:
             watcher = self._watchers.get(fd)
             if watcher is not None:
                 watcher.group.invoke(watcher, None)
-            elif fd == self._alarm.fd:
+            elif fd == self._alarm:
                 self._alarm_due = math.inf
         timers = self._timers
         now = monotonic()
@@ -166,7 +164,8 @@ class Reactor:
     def _wake_by(self, due: float) -> None:
         if due < self._alarm_due:
             self._alarm_due = due
-            self._alarm.set(due)
+            expiry = int(max(due, 0.0) * 1e9) + 1  # ns; zero would disarm the timer
+            os.timerfd_settime_ns(self._alarm, flags=os.TFD_TIMER_ABSTIME, initial=expiry)
 
 
 def _current_reactor() -> Reactor:

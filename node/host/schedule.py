@@ -3,8 +3,6 @@
 The contact schedule is computed beforehand (emulation/field/desk.py), so a device needs no trace reader.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import time

@@ -3,8 +3,6 @@
 The first one of a kind is DATABASE.KIND, and the later ones are DATABASE.KIND.2, DATABASE.KIND.3 and so on.
 """
 
-from __future__ import annotations
-
 import glob
 from contextlib import suppress
 from pathlib import Path

@@ -3,8 +3,6 @@
 A scenario can take the file's place. Only its [node] table and its radio's rates are read.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence

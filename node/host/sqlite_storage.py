@@ -1,7 +1,5 @@
 """A real host's storage: one SQLite file. A thread commits, because an SD card can take a second to sync."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence

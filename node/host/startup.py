@@ -1,7 +1,5 @@
 """Build a daemon's settings from its node.toml and the values that override the file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
 from pathlib import Path

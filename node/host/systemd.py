@@ -1,7 +1,5 @@
 """The systemd unit of a node, from the template roamcast.service."""
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Iterable
 from contextlib import suppress

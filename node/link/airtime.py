@@ -1,7 +1,5 @@
 """Airtime estimates for IEEE 802.11. Rates are in bit/s."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -9,8 +9,6 @@ the sum around it, so reports cannot feed back into each other. When its load fa
 report of zero.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final, NamedTuple
 

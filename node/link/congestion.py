@@ -8,8 +8,6 @@ explains no silence, so a broken link is detected without any grace. Every estim
 grace is bounded, so congestion can delay the detection of a break, but never prevent it.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

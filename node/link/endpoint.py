@@ -4,8 +4,6 @@ An endpoint sends and receives only while it is *running*. Each datagram that it
 Counters never wrap: at MAX_DATAGRAMS, the incarnation falls silent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -36,8 +34,8 @@ ACKNOWLEDGED: Final = frozenset(
     {wire.Data, wire.ChannelFragment, wire.ChannelEventFragment, wire.Burst, wire.Ack, wire.Relay, wire.RelayAck}
 )
 
-Decode = Callable[[bytes, bool], wire.Datagram]
-AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
+type Decode = Callable[[bytes, bool], wire.Datagram]
+type AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

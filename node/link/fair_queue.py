@@ -4,17 +4,13 @@ Flows take turns by deficit round robin, so each gets an equal share of the byte
 first. The items of one flow keep their order.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import OrderedDict, deque
 from collections.abc import Hashable, Iterator
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-
-T = TypeVar("T")
 
 # A flow may send this many bytes in one turn, which fill one datagram.
 QUANTUM: Final = wire.MAX_BODY
@@ -48,7 +44,7 @@ def flow_of_message(message: wire.Message, config: NodeConfig) -> int:
     return flow_of(inner)
 
 
-class _Flow(Generic[T]):
+class _Flow[T]:
     def __init__(self, name: Hashable) -> None:
         self.name = name
         self.items: OrderedDict[Hashable, tuple[T, int]] = OrderedDict()  # by key: the item and its size
@@ -56,7 +52,7 @@ class _Flow(Generic[T]):
         self.deficit = QUANTUM  # bytes left of this turn
 
 
-class FairQueue(Generic[T]):
+class FairQueue[T]:
     """Items with a flow, a key and a size. The owner limits `bytes` or the length, by calling `drop`."""
 
     def __init__(self) -> None:

@@ -8,8 +8,6 @@ a marked datagram and copies its replies briefly. Both exceptions end by themsel
 and is left out if the neighborhood's airtime for copies is used up.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -4,8 +4,6 @@ Each pair of neighbors needs a handshake, and lost frames cause further ones, so
 channel for good. Unicasts cannot be overheard. Each node therefore takes an equal part of its neighborhood's share.
 """
 
-from __future__ import annotations
-
 from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.types import NodeId

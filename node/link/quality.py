@@ -5,8 +5,6 @@ replaced. The quality is the worst of the three. Signal strength, if the radio r
 retries hide unicast losses until the link is nearly gone.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final, NamedTuple
 

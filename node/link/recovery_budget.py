@@ -9,8 +9,6 @@ credit, and turns are given in the order of asking. No charge is refused, so a l
 Every debt is paid off, because the share is never zero.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ To the protocols, a radio at 10 kbit/s with `time_scale = 100` looks like one at
 scales, including those that have no setting. Records and the timestamps of events stay in real seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

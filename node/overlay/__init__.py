@@ -7,8 +7,6 @@ Each end of that link reports `lost` before `replaced`, or neither if it has res
 The trees are maodv/, colored/ and fixed/. optimize/ looks for a cheaper tree, and exchange/ replaces a working link.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 

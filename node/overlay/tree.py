@@ -1,7 +1,5 @@
 """The base class of the tree maintenance protocols, and the tree of a node that needs no overlay."""
 
-from __future__ import annotations
-
 from typing import ClassVar, Protocol
 
 from roamcast.node import wire

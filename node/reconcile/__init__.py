@@ -17,12 +17,10 @@ the repair. The paper's reconfiguration id, rId, is the id of the lost link, so 
 neighbor that returns has a new link id, and no earlier timer affects it.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from roamcast.node.base.component import Component
 from roamcast.node.base.interfaces import Channels, LocalNode, SourceRouting
@@ -31,7 +29,7 @@ from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
-Path = tuple[NodeId, ...]  # near old end, ..., near new end, far new end, ..., far old end
+type Path = tuple[NodeId, ...]  # near old end, ..., near new end, far new end, ..., far old end
 
 OLD_ENDS = ("old_near", "old_far")
 NEW_ENDS = ("new_near", "new_far")
@@ -85,17 +83,14 @@ class Routing(LinkRouting, Protocol):
     def send_snapshot(self, link: LinkId, asked: bool = False) -> None: ...
 
 
-R_co = TypeVar("R_co", bound=LinkRouting, covariant=True)
-
-
 @dataclass(frozen=True, kw_only=True)
-class Context(Generic[R_co]):
+class Context[R: LinkRouting]:
     """The components that a protocol may call. The table is read-only."""
 
     endpoint: LocalNode
     channels: Channels
     source_router: SourceRouting  # the paper's out-of-band channel; unreliable
-    routing: R_co
+    routing: R
     table: SubscriptionTable
 
 

@@ -7,8 +7,6 @@ holds its own back. Over radio, ACTIVATE can be fragmented, arrive before the li
 the new end continues with an empty P. An incomplete P costs messages, but never events.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.2; `notified` li
 - path: forward to the next broker of the reconfiguration path. Broadcast if that broker is unknown or unreachable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire

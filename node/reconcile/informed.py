@@ -13,8 +13,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-B. Our copy lacks 
 The timers should satisfy inequality (1): T_u + t_prop < T_s + t_rep.
 """
 
-from __future__ import annotations
-
 from roamcast.node import reconcile
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Reconciler, Replacement, Routing
 from roamcast.node.reconcile.activation import NewEnd, OldEnd

@@ -9,8 +9,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.2. Our copy lack
 [5] An old end processes pending[rId] on FLUSH, or when T_u expires.
 """
 
-from __future__ import annotations
-
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS, NEW_ENDS, Context, Path, Reconciler, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending

@@ -20,8 +20,6 @@ Unlike the paper, we reserve the path first (see `reservation`). If that fails, 
 far old end, and both use informed link activation. If the path breaks during REC, its links exchange snapshots.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7. 
 routing table immediately, so they are never announced on a new link. Only their unsubscriptions wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

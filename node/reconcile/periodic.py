@@ -4,8 +4,6 @@ This is the rival that shows what the protocols contribute. It has every advanta
 a refresh sends only the differences, and other brokers pass them on at once.
 """
 
-from __future__ import annotations
-
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import Context, Path, Reconciler, Routing
 from roamcast.node.reconcile.pending import Pending

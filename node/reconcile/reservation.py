@@ -5,8 +5,6 @@ therefore send RESERVE along the path first. RESERVED returns from the last brok
 that refuses. A broker that loses a link of the path, or receives nothing for `path_wait`, sends BROKEN both ways.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Source: cugola-frey-murphy-picco-dynamic-topology, section III-B and figure 2.
 """
 
-from __future__ import annotations
-
 from roamcast.node.reconcile import Context, LinkRouting, Path, Reconciler
 from roamcast.node.types import LinkId
 

@@ -4,8 +4,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7. 
 tables that still hold the old entries, so they stop after few hops (observation 1).
 """
 
-from __future__ import annotations
-
 from roamcast.node.reconcile import Context, Path, Reconciler, Routing
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId

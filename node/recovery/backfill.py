@@ -8,8 +8,6 @@ recovers the events that the broken link left unacknowledged.
 The peer has seen most of these events, so a broker offers their ids first, as in NNTP's IHAVE (RFC 3977).
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Collection

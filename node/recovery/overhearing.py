@@ -5,8 +5,6 @@ a spare copy: it is delivered, as a late event, if the tree has not brought it w
 so the routing is unaffected.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.base import capacity
 from roamcast.node.base.interfaces import Delivery, LocalNode

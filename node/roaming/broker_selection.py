@@ -6,8 +6,6 @@ another broker must be better by `roam_margin` for `roam_dwell` seconds.
 A broker is eligible after `hello_up` beacons, or for a moment after it has answered a solicitation (solicitation.py).
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

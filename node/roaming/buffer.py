@@ -5,8 +5,6 @@ publications. On overflow, the flow with the most bytes loses its oldest event t
 own window, so the channel can let flows take turns (link/reliable/backlog.py).
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Sequence
@@ -27,7 +25,7 @@ MAX_OVERTAKEN = 1024  # events of paused flows that another may pass; well withi
 MAX_EVENT_BYTES = wire.MAX_MESSAGE - 1024  # the rest is for the enclosing message
 MIN_ENTRY_BYTES = 128  # a smaller event counts as this many, so that the byte limit also bounds the entries
 
-DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped entries and the reason: bytes or age
+type DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped entries and the reason: bytes or age
 
 
 class Entry:

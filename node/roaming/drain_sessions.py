@@ -7,8 +7,6 @@ STOP of the device's next broker with the status "adopted".
 The stopping broker keeps its subscriptions and passes further events on, so the events in transit are covered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire

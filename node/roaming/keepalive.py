@@ -11,8 +11,6 @@ ALIVE carries a digest of the device's filters. The channel of a device that onl
 would reveal that the two ends disagree.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Buffered events are recovery (link/recovery_budget.py). A jam makes devices chan
 otherwise sustain it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

@@ -4,8 +4,6 @@ JEDI's moveIn knows one previous broker (cugola-murphy-picco-mobile-environment,
 before a handoff has finished, so there can be several.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from roamcast.node import wire

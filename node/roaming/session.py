@@ -3,8 +3,6 @@
 Routing treats a session as a named hop, like a local client.
 """
 
-from __future__ import annotations
-
 from enum import auto
 from functools import partial
 

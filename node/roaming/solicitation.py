@@ -9,8 +9,6 @@ Both are broadcasts, so one exchange serves a whole crowd of devices:
   have answered first, as in Trickle (RFC 6206).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ Each new broker receives all filters. A publication is buffered until a broker h
 broker's capacity are denied locally, because requesting them could overflow the channel at every attachment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 

@@ -7,8 +7,6 @@ from that link overlaps it. A new advertisement therefore *pulls* subscriptions.
 The thesis loses the events published before the pulled subscriptions arrive. Here they are backfilled (backfill.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
@@ -104,7 +102,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         return super().corrupt(damage) + self.advertisements.corrupt(damage)
 
 
-EntryCallback = Callable[[LinkId, Filter], None]
+type EntryCallback = Callable[[LinkId, Filter], None]
 
 
 class AdvertisementForwarding(SubscriptionForwarding):

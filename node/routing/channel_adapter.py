@@ -1,7 +1,5 @@
 """The base of the layers between a strategy and its channels, which translate or wrap outgoing messages."""
 
-from __future__ import annotations
-
 from roamcast.node.base.interfaces import Channels
 from roamcast.node.mypyc import mypyc_attr
 

@@ -1,8 +1,8 @@
 """Creates a strategy, also from a plug-in's class whose `__init__` takes no context."""
 
-from __future__ import annotations
-
 import inspect
+import sys
+from collections.abc import Callable
 from typing import Any
 
 from roamcast.node.routing.strategy import Context, Strategy
@@ -24,9 +24,18 @@ def create_strategy(cls: Any, ctx: Context) -> Strategy:
 
 def takes_context(cls: Any) -> bool:
     """Return whether a class's `__init__` expects an argument. An optional one counts only if it is named `ctx`."""
-    _, *parameters = inspect.signature(cls.__init__).parameters.values()
+    _, *parameters = signature(cls.__init__).parameters.values()
     for parameter in parameters:
         is_required = parameter.default is parameter.empty and parameter.kind is not parameter.VAR_KEYWORD
         if is_required or parameter.name == "ctx":
             return True
     return False
+
+
+def signature(function: Callable[..., Any]) -> inspect.Signature:
+    """Return a plug-in's signature, also if its annotations name types that are imported only for type checkers."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    return inspect.signature(function)

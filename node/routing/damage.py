@@ -1,7 +1,5 @@
 """Random damage to routing state, for experiments and tests (jaeger-self-managing-thesis, section 3.2.2)."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -9,7 +7,7 @@ from typing import NamedTuple
 from roamcast.node.filters import Constraint, Filter
 from roamcast.node.routing.table import FilterHash, Hop
 
-Entries = Mapping[Hop, Mapping[FilterHash, Filter]]
+type Entries = Mapping[Hop, Mapping[FilterHash, Filter]]
 
 
 class Damage(NamedTuple):

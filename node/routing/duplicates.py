@@ -12,8 +12,6 @@ Any forwarder can forge unsigned events. Three rules restore a source's delivery
   update. No honest copy travels that long without stating its age.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from array import array

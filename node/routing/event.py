@@ -5,8 +5,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-C.4 and figure 26. The tabl
 filters only, so a tree that changes leaves nothing to reconcile.
 """
 
-from __future__ import annotations
-
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId

@@ -4,8 +4,6 @@ cugola-murphy-picco-mobile-environment, section 2 and figure 1(c). Every event g
 child with a matching subscription.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from roamcast.node.filters import Filter

@@ -3,8 +3,6 @@
 Such an event is for the hosts that are near at its publication. So no log keeps it, and no host carries it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from roamcast.node.config import NodeConfig

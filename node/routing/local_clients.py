@@ -4,8 +4,6 @@ A client is a name and a callback, and the name is its hop in the routing table.
 client needs its own queue.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
@@ -41,7 +39,7 @@ MAX_NAME = 64  # characters
 MAX_SHOWN = 120  # characters of advertisements in an error
 MAX_PAYLOAD = schema.bound("EVENT", "payload")
 
-Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
+type Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
 
 
 class RequestError(ValueError):

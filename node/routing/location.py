@@ -8,8 +8,6 @@ the border. Cells are aligned to a grid, so most moves change few boxes. A box t
 it now intersects, as an advertisement does. Backfill supplies the events that were missed meanwhile.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 

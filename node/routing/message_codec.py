@@ -1,13 +1,11 @@
 """Encodes a strategy's own messages as CBOR arrays, and checks them against their type annotations."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import cache, lru_cache, partial
 from numbers import Integral, Real
 from types import MappingProxyType, NoneType, UnionType
-from typing import Any, Union, get_args, get_origin, get_type_hints
+from typing import Any, TypeAliasType, Union, get_args, get_origin, get_type_hints
 
 import cbor2
 
@@ -21,7 +19,7 @@ MAX_BYTES = schema.bound("STRATEGY_CONTROL", "data")
 SUPPORTED = "int, float, bool, str, bytes, Filter, a NamedTuple, tuple[...], list[T], dict[K, V] or T | None"
 _SCALARS: dict[type, type] = {int: Integral, float: Real, bool: bool, str: str, bytes: bytes}
 
-Converter = Callable[[Any], Any]  # raises ValueError for a value of another type
+type Converter = Callable[[Any], Any]  # raises ValueError for a value of another type
 
 
 def check(cls: type) -> None:
@@ -60,6 +58,8 @@ _decode_cached = lru_cache(maxsize=64)(_decode)  # in a simulation, all receiver
 
 @cache
 def _converter(hint: Any, encoding: bool) -> Converter:
+    if isinstance(hint, TypeAliasType):
+        return _converter(hint.__value__, encoding)
     if hint in _SCALARS:
         return partial(_scalar, hint)
     if hint is Filter:

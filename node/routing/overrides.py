@@ -7,8 +7,6 @@ cugola-frey-murphy-picco-dynamic-topology, section IV. This module only stores t
 - *Assumed* filters entered a link's table entries before its peer knew, so the peer's UNSUBs of them are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from roamcast.node.base.capacity import FilterQuota

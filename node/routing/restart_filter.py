@@ -9,8 +9,6 @@ A clean stop stores the latest references, so nothing is delivered twice. After 
 an event too late by its own delay. An event can then arrive again if the node was down for less than that.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 
@@ -27,7 +25,7 @@ SAVE_INTERVAL: Final = 60.0  # s; rare enough for an SD card, and often enough f
 MAX_DRIFT: Final = 2e-4  # between two quartz clocks
 _TIME: Final = struct.Struct("!d")
 
-Reference = tuple[float, float]  # real s by the publisher's clock, and s by the node's
+type Reference = tuple[float, float]  # real s by the publisher's clock, and s by the node's
 
 
 class RestartFilter:

@@ -8,8 +8,6 @@ full table persists.
 Constant changes can prevent every comparison, so a link that stays unchecked for long requests a snapshot anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Protocol
 

@@ -1,7 +1,5 @@
 """Records the changes of a subscription table, from which the analysis finds when the routes were right again."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from roamcast.node.config import NodeConfig

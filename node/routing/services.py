@@ -1,7 +1,5 @@
 """The services of treeless and plug-in strategies: parameters, timers, random numbers, neighbors and messages."""
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Callable, Iterable, Sequence

@@ -4,8 +4,6 @@ cugola-murphy-picco-mobile-environment, section 2. A strategy owns the subscript
 goes. A *hop* is the target of a table entry: a tree link, or a local client's name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
@@ -38,7 +36,7 @@ from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 MAX_HOPS = 255  # an event's hop count is a u8
 
 # Takes a new event, its publication time (s) if the event is late, and whether the event is published here.
-EventObserver = Callable[[AnyEvent, float | None, bool], None]
+type EventObserver = Callable[[AnyEvent, float | None, bool], None]
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -8,8 +8,6 @@ subscriber; see `add_entry` and `remove_entry`. Covering and advertisements redu
 reconcilers delay changes (overrides.py), and digests repair any disagreement (resync.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 

@@ -4,8 +4,6 @@ cugola-murphy-picco-mobile-environment, sections 2 and 6 (SubscriptionTable). A 
 name of a local client (`str`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2s
 from typing import cast
@@ -17,7 +15,7 @@ from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import HASH_BYTES
 from roamcast.node.types import LinkId
 
-Hop = LinkId | str
+type Hop = LinkId | str
 FilterHash = bytes  # Filter.hash
 
 MAX_FILTERS_PER_LINK = capacity.LINK_FILTERS.entries

@@ -4,8 +4,6 @@ A *late* event is an earlier one that is resent from a cache (recovery/backfill.
 `published_at` argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """A bounded decoder for untrusted CBOR, which accepts only the canonical form of built-in types."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
 

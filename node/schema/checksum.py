@@ -3,8 +3,6 @@
 The CRC restarts with each incarnation and segment. It omits checksum records, and the white space around lines.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable
 

@@ -1,13 +1,11 @@
 """Warnings about valid settings that are probably unintended, for scenarios and field nodes alike."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from roamcast.node.schema import config, secret
 
-ConfigWarning = tuple[str, str]  # key, message
+type ConfigWarning = tuple[str, str]  # key, message
 MIN_BITS_PER_BEACON = 20_000  # that the radio can send in one beacon interval
 USUAL_BITS_PER_BEACON = 500_000
 MIN_TRIES = 3  # of a message before its link is given up, as in node/link/reliable/channel.py

@@ -1,7 +1,5 @@
 """The schemas of datagrams and records as plain data, which a run carries so that any later version can read it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from functools import cache
@@ -11,7 +9,7 @@ from roamcast.migrations import runs
 from roamcast.node import schema
 from roamcast.node.schema import encryption
 
-Description = dict[str, dict[str, Any]]  # the tables `header`, `flags`, `messages` and `records`
+type Description = dict[str, dict[str, Any]]  # the tables `header`, `flags`, `messages` and `records`
 _FLAGS = {"authenticated": 1, "encrypted": encryption.FLAG, "reserved": 8}  # masks for the header's flags
 
 

@@ -4,10 +4,7 @@ An incarnation writes records in time order. A line is therefore a duplicate if 
 advanced since. Within one instant a node can write equal lines itself, except of UNIQUE_KINDS.
 """
 
-from __future__ import annotations
-
 from collections import Counter
-from typing import Generic, TypeVar
 
 # Periodic reports, and records with a number that is used only once.
 UNIQUE_KINDS = frozenset(
@@ -21,10 +18,8 @@ DELIVERY_KINDS = frozenset({"delivered", "undelivered"})
 # These carry the time of a later record.
 LOG_WRITER_KINDS = ("records_lost", "records_thinned", "slow_sync", "segment_started")
 
-Position = TypeVar("Position")
 
-
-class DuplicateDetector(Generic[Position]):
+class DuplicateDetector[Position]:
     """Takes the records of one file in order. `ambiguous` counts possible duplicates by kind."""
 
     def __init__(self) -> None:

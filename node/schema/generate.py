@@ -5,8 +5,6 @@
 A test checks that the generated files are current.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 
@@ -34,8 +32,6 @@ _SETS = {
 }
 _MESSAGES = '''\
 """Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
-
-from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, Final, final
@@ -79,8 +75,6 @@ class {table.class_name}(Message):
 
 _KEYS = '''\
 """Written by `python -m roamcast.node.schema.generate` from schema/config.toml; do not edit."""
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -4,8 +4,6 @@ Nodes assume OFDM (clause 17; 20 MHz, 5 GHz timing), or 802.11b at its four rate
 HT (clause 19) occurs only in captures.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

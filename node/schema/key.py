@@ -16,7 +16,7 @@ from roamcast.node.schema import SchemaError, check_keys
 if TYPE_CHECKING:
     from roamcast.node.schema.plugins import Plugin
 
-Finding = tuple[str, str, str]  # key, the value found, and what would work
+type Finding = tuple[str, str, str]  # key, the value found, and what would work
 KINDS: dict[str, tuple[type, str]] = {  # the Python type, and its name in errors
     "int": (int, "a whole number"),
     "float": (float, "a number"),

@@ -1,7 +1,5 @@
 """The setting by which a durable subscriber chooses how long later events wait for a missing one."""
 
-from __future__ import annotations
-
 from roamcast.node.schema.key import Key
 
 # The wait takes at most this many seconds.

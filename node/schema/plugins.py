@@ -4,8 +4,6 @@ A plugin runs with the user's rights, so a scenario can name one but never its f
 points of installed packages, or from files listed in an environment variable.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import importlib.util
@@ -22,7 +20,7 @@ from typing import Any, NamedTuple
 
 from roamcast.errors import RoamcastError
 
-PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
+type PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_ROUTING_PLUGINS", "PARTS")
 _loading: set[PluginKind] = set()
 _OWN_PACKAGES = ("roamcast", "node", "mobility", "topologies", "emulation", "field", "experiments", "analysis", "cli")

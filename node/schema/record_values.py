@@ -4,8 +4,6 @@
 hostile datagram can make a node record.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection, Iterator, Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """The passphrase `secret`, and the placeholder that replaces it in stored configurations."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from hashlib import scrypt

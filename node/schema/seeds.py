@@ -1,7 +1,5 @@
 """The setting `seeds`: IPv4 addresses with optional ports. Files give a list, which the setting holds as one string."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from ipaddress import IPv4Address

@@ -4,8 +4,6 @@ Pure functions, shared by the node, the scenario checks and the analysis. Times 
 node configuration by key. docs/concepts/stabilization.md lists what the bounds assume.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Checks for input that Python's parsers would alter silently."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from decimal import Context, Decimal, InvalidOperation

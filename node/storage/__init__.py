@@ -4,8 +4,6 @@ memory.py implements the interface for emulated hosts, and host/sqlite_storage.p
 through node/base/group_commit.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 
@@ -50,8 +48,8 @@ class Delete(NamedTuple):
     last: int
 
 
-Change = Put | Delete
-Committed = Callable[[StorageError | None], None]
+type Change = Put | Delete
+type Committed = Callable[[StorageError | None], None]
 
 
 class Opened(NamedTuple):

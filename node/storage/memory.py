@@ -1,7 +1,5 @@
 """An emulated host's storage. The `Disk` outlasts the host's nodes, and a crash drops the commit in progress."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """JSON without white space, for records and the control socket."""
 
-from __future__ import annotations
-
 import json.encoder
 from typing import Final
 

@@ -1,17 +1,11 @@
 """Containers of bounded size."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
-from typing import TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 KEY_LIFETIME = 5.0  # s; far longer than a message is in transit
 
 
-class BoundedDict(OrderedDict[K, V]):
+class BoundedDict[K, V](OrderedDict[K, V]):
     """An ordered dict that `put` keeps within `capacity` entries by evicting the oldest."""
 
     def __init__(self, capacity: int) -> None:
@@ -25,7 +19,7 @@ class BoundedDict(OrderedDict[K, V]):
         return self.popitem(last=False) if len(self) > self.capacity else None
 
 
-class SeenSet(BoundedDict[K, None]):
+class SeenSet[K](BoundedDict[K, None]):
     """Detects duplicates among the most recently added keys."""
 
     def add_if_new(self, key: K) -> bool:
@@ -38,7 +32,7 @@ class SeenSet(BoundedDict[K, None]):
         return True
 
 
-class ExpiringSet(BoundedDict[K, float]):
+class ExpiringSet[K](BoundedDict[K, float]):
     """A SeenSet whose keys expire, so that a forged future sequence number cannot block the genuine one."""
 
     def add_if_new(self, key: K, now: float) -> bool:
@@ -51,7 +45,7 @@ class ExpiringSet(BoundedDict[K, float]):
         return True
 
 
-Window = tuple[int, int]  # the highest number, and a bitmap whose bit i marks `highest - i` as received
+type Window = tuple[int, int]  # the highest number, and a bitmap whose bit i marks `highest - i` as received
 
 
 def update_window(highest: int, bits: int, number: int, mask: int) -> Window | None:

@@ -4,8 +4,6 @@ The limits keep a faulty or hostile neighbor from making a node send without bou
 during an attack (docs/security.md). Acknowledgements are never limited.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Mapping
 from typing import NamedTuple

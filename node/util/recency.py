@@ -4,15 +4,8 @@ A `BoundedDict` cannot be compiled, and takes several times as long to update an
 every datagram touches are plain dicts. Large ones are not, because a plain dict finds its oldest entry in linear time.
 """
 
-from __future__ import annotations
 
-from typing import TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
-
-
-def put_newest(entries: dict[K, V], key: K, value: V, capacity: int) -> None:
+def put_newest[K, V](entries: dict[K, V], key: K, value: V, capacity: int) -> None:
     """Store the entry as the last, and evict the first if there are then more than `capacity`."""
     if key in entries:
         del entries[key]

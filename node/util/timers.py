@@ -1,7 +1,5 @@
 """Periodic timers that do not drift."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.node.environment import Runtime, Timer

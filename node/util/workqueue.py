@@ -16,7 +16,7 @@ from roamcast.node.util.ratelimit import RateLimiter
 HOST_BUDGET = 50_000  # steps per input on a real host
 SLICE_INTERVAL = 0.05  # s between two slices of deferred work
 
-Job = Iterator[int]
+type Job = Iterator[int]
 
 
 class WorkQueue:

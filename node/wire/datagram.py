@@ -7,8 +7,6 @@ Encryption (schema/encryption.py) replaces the body before the MAC is computed, 
 knowing the pseudo-header.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 from hashlib import blake2s

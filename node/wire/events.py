@@ -1,11 +1,9 @@
 """Helpers for both kinds of event: EVENT, and TAGGED_EVENT, which adds the data that pull recovery needs."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.types import EventId
@@ -14,8 +12,8 @@ ENTRY_OVERHEAD = 200  # bytes of bookkeeping per stored event
 MAX_AGE = (1 << 32) - 1  # ms
 COUNTER_BYTES = 21  # a filter's hash and sequence number
 
-AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
-EventVersion: TypeAlias = bytes
+type AnyEvent = "wire.Event | wire.TaggedEvent"
+type EventVersion = bytes
 _VERSION = struct.Struct("!IIId")
 
 

@@ -4,8 +4,6 @@ The schema tells which item must come next, so a single pass replaces generic de
 and validation.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Mapping

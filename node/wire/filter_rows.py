@@ -4,8 +4,6 @@ The filters of one host mostly differ in a few characters, so DEFLATE (RFC 1951)
 a CBOR array of rows. A row is an array of integers, followed by a filter or null. Each message defines the integers.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The base class of the messages that are generated from schema/messages.toml."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, ClassVar, Self
 

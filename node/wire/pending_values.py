@@ -1,7 +1,5 @@
 """Stored events that wait for a slow client. A new subscriber can get more of them at once than its queue holds."""
 
-from __future__ import annotations
-
 from roamcast.node.wire.events import BufferedEvent, size_of
 
 

@@ -12,10 +12,8 @@ Experiments need the `lab` extra:
         for event in client:
             print(event.id, event.attributes)
 
-All other names are imported on first use. `roamcast.mininet.attach` is for Mininet-WiFi scripts.
+Names are imported on first use, so that a Mininet-WiFi script can import `roamcast.mininet` into an older Python.
 """
-
-from __future__ import annotations
 
 from importlib import import_module
 from pathlib import Path
@@ -30,8 +28,6 @@ if _build.IN_CHECKOUT and not Path(__file__).with_name("node").is_symlink():
 _build.activate()
 
 from roamcast.errors import RoamcastError
-from roamcast.node import __version__
-from roamcast.node.client import Client, ClientError, Gap, Lag, Received
 
 __all__ = [
     "AnalysisError",
@@ -58,6 +54,8 @@ __all__ = [
 if TYPE_CHECKING:
     from roamcast.analysis import AnalysisError, Results, analyse, load
     from roamcast.api import Scenario, record, run, sweep
+    from roamcast.node import __version__
+    from roamcast.node.client import Client, ClientError, Gap, Lag, Received
     from roamcast.node.client.asynchronous import AsyncClient
     from roamcast.node.client.roaming import RoamingClient
     from roamcast.node.config import NodeConfig
@@ -66,6 +64,8 @@ else:
     _MODULES = {
         **dict.fromkeys(("AnalysisError", "Results", "analyse", "load"), "analysis"),
         **dict.fromkeys(("Scenario", "record", "run", "sweep"), "api"),
+        **dict.fromkeys(("Client", "ClientError", "Gap", "Lag", "Received"), "node.client"),
+        "__version__": "node",
         "AsyncClient": "node.client.asynchronous",
         "NodeConfig": "node.config",
         "RoamingClient": "node.client.roaming",

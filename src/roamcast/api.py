@@ -1,7 +1,5 @@
 """Run scenarios and studies from Python. `roamcast.analysis.api` has the results."""
 
-from __future__ import annotations
-
 import copy
 import os
 import sys

@@ -4,8 +4,6 @@ A build is a folder of extension modules outside the sources, with an index that
 cli/compiler produces it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -4,8 +4,6 @@ A warning reports a consequence on which the user probably has to act. Malformed
 an applied default belongs in the summary of the input (CONTRIBUTING.md).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 

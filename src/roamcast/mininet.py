@@ -4,8 +4,6 @@ The script's Python need not have Roamcast's dependencies. It only serves its ne
 `mininet`, to a `roamcast run` in another process.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import os

@@ -1,7 +1,5 @@
 """Decodes every TOML file: scenarios, studies, fleets, node files and keys. It needs only the standard library."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

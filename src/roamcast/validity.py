@@ -1,7 +1,5 @@
 """Sums up in one line why a real-time run is not valid. The manifest and the report keep all reasons."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 # A reason that names a limit of this table says that the machine did not keep up.

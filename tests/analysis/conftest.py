@@ -1,7 +1,5 @@
 """Fixtures for the tests of the analysis."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.io.run import read

@@ -1,7 +1,5 @@
 """The analysis of field runs, whose hosts lose their power and have arbitrary ids."""
 
-from __future__ import annotations
-
 import pandas as pd
 import pytest
 

@@ -1,7 +1,5 @@
 """Compare the default node's delivery, airtime and latency with the stored results."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from itertools import chain, product

@@ -5,8 +5,6 @@ its random timers, and one run can then take another course. So no single run de
 all runs, or by a larger change on every seed of one scenario.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from statistics import fmean, geometric_mean

@@ -1,7 +1,5 @@
 """Simulates the scenarios of the regression check, and stores their results."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Iterable
 from concurrent.futures import ProcessPoolExecutor
@@ -15,8 +13,8 @@ SCENARIOS = {path.stem: path for path in sorted(Path(__file__).with_name("scenar
 BASELINE = Path(__file__).with_name("results.csv")
 SEED_SETS = {1: (1, 2, 3), 2: (4, 5, 6), 3: (7, 8, 9)}
 
-Run = tuple[str, int]  # scenario and seed
-Results = dict[Run, dict[str, float]]  # metrics by key
+type Run = tuple[str, int]  # scenario and seed
+type Results = dict[Run, dict[str, float]]  # metrics by key
 
 
 def simulate(run: Run) -> dict[str, float]:

@@ -1,7 +1,5 @@
 """The argument parser and its value types, across all commands."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import typing

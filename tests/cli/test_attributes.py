@@ -1,7 +1,5 @@
 """Attributes from arguments and from lines."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.cli import console

@@ -1,7 +1,5 @@
 """Standard streams that are full, closed or without a reader."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

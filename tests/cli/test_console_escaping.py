@@ -1,7 +1,5 @@
 """Control and invisible characters in frames, records, scenarios and file names are escaped before printing."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """-q hides progress and hints, and -v adds the duration of each stage."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -1,7 +1,5 @@
 """`pub` and `sub` inside a host of a run reach that host's node, not the machine's."""
 
-from __future__ import annotations
-
 import socket
 from types import SimpleNamespace
 

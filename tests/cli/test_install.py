@@ -3,8 +3,6 @@
 No index is used. The dependencies' wheels are repacked from this environment.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

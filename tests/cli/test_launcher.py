@@ -1,7 +1,5 @@
 """The launcher and its set-up, tested offline on copies, with small generated wheels as the packages."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import functools

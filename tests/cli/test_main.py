@@ -1,7 +1,5 @@
 """Help, version, and the dispatch of commands."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`from roamcast import Client` and the other documented imports, in a checkout."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Loading a scenario for a command: errors, --set, and the programs that it would start."""
 
-from __future__ import annotations
-
 import getpass
 import gzip
 import os

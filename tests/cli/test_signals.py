@@ -1,7 +1,5 @@
 """Ctrl-C and SIGTERM at inconvenient moments: one line, the right exit code, nothing left running."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 tests/system/test_stock_kernel.py runs two of its steps, and bootstrap/test_vagrant_box.py packs its box.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 

@@ -1,7 +1,5 @@
 """A user's script against the installed package. test_install.py runs it and checks it with mypy."""
 
-from __future__ import annotations
-
 import sys
 
 from roamcast import Client, ClientError, NodeConfig, Received, RoamingClient, __version__

@@ -1,7 +1,5 @@
 """The benchmarks run rarely, so a rename elsewhere can break one unnoticed."""
 
-from __future__ import annotations
-
 import importlib
 
 import pytest

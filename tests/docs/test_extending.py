@@ -1,7 +1,5 @@
 """The examples in docs/development/extending.md and docs/how-to/simulate/plugins.md work."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math

@@ -1,7 +1,5 @@
 """Every example in docs/reference/filters.md behaves as documented."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The strategies of docs/tutorials/prophet.md: PRoPHET's rules, and its package in a sweep and on real nodes."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

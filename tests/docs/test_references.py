@@ -1,7 +1,5 @@
 """The papers, pages, files and commits cited in the code and the docs exist. MkDocs checks anchors and navigation."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

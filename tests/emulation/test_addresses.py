@@ -1,7 +1,5 @@
 """The address plan."""
 
-from __future__ import annotations
-
 import ipaddress
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Roaming hosts in the simulator: the shipped scenario, its records, and their replay."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """Scenarios, node files and the node itself validate settings identically, from node/schema/config.toml."""
 
-from __future__ import annotations
-
 import copy
 import re
 from itertools import combinations, product

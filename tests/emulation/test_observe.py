@@ -1,7 +1,5 @@
 """Simulations without a run directory, and the brokers involved in tree changes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

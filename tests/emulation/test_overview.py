@@ -1,7 +1,5 @@
 """The line that describes a scenario's network, and the warning about links that a survey does not list."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.emulation import overview

@@ -1,7 +1,5 @@
 """Record files: exact lines, torn last lines, and a disk that is full."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

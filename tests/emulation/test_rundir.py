@@ -1,7 +1,5 @@
 """The commit in a run's manifest, which is read from the checkout without git."""
 
-from __future__ import annotations
-
 import json
 import re
 

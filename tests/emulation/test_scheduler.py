@@ -1,7 +1,5 @@
 """Virtual time: order, timers, bounds."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

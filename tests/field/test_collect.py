@@ -1,7 +1,5 @@
 """Collecting damaged logs, incomplete logs, and logs of several walks."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """Observed contacts, from the node's recorder to the links of a walk."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

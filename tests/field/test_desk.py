@@ -1,7 +1,5 @@
 """Desk replay: contact schedules, and the measurement of the skew."""
 
-from __future__ import annotations
-
 import math
 from itertools import permutations
 

@@ -1,7 +1,5 @@
 """Forged records move no clocks, and conflicting event ids are reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.io import run as runs

@@ -1,7 +1,5 @@
 """Warnings about missing logs, missing segments and mismatched settings."""
 
-from __future__ import annotations
-
 import tomllib
 from dataclasses import asdict
 from pathlib import Path

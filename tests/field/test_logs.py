@@ -1,7 +1,5 @@
 """Reading field logs: checksums, rotated segments and duplicated lines."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

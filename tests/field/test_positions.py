@@ -1,7 +1,5 @@
 """The map of a walk, from gpsd's records and from GPX files."""
 
-from __future__ import annotations
-
 import math
 from datetime import UTC, datetime
 

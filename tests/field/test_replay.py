@@ -1,7 +1,5 @@
 """A collected walk in the analysis and back in the simulator."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 

@@ -1,7 +1,5 @@
 """Contacts, checked against BonnMotion, The ONE, and the closest approach of every pair."""
 
-from __future__ import annotations
-
 from itertools import combinations, pairwise
 
 import numpy as np

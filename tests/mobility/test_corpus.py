@@ -1,7 +1,5 @@
 """Other projects' traces and maps, checked against independently computed facts. Needs ROAMCAST_TEST_CORPUS_DIR."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from xml.etree import ElementTree

@@ -1,7 +1,5 @@
 """The end of a generated trace, and paths that were written by hand."""
 
-from __future__ import annotations
-
 import math
 import random
 import tomllib

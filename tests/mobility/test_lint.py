@@ -1,7 +1,5 @@
 """Warnings about a movement: the tail of a generated trace, disjoint hosts and placeholder positions."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The mean speed of a movement, and its place in the summary."""
 
-from __future__ import annotations
-
 from math import inf
 
 import numpy as np

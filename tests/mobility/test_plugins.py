@@ -1,7 +1,5 @@
 """Plug-in mobility models and metrics, using the examples of docs/how-to/simulate/plugins.md."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import json

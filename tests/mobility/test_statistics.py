@@ -1,7 +1,5 @@
 """Statistics of movements, against BonnMotion's values, a graph search and cases worked out by hand."""
 
-from __future__ import annotations
-
 import functools
 import re
 

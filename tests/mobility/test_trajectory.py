@@ -1,7 +1,5 @@
 """Trajectories and movements: interpolation, time windows and validation."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Draw a sample of mutants, run the tests of each mutated module, and print the survivors as diffs."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import multiprocessing

@@ -1,7 +1,5 @@
 """Mutation operators, and random samples of the mutants that they produce."""
 
-from __future__ import annotations
-
 import ast
 import difflib
 import random
@@ -23,7 +21,7 @@ PAIRS = (
 )
 COUNTERPART = dict(PAIRS) | {second: first for first, second in PAIRS}
 
-Edits = dict[ast.expr | ast.stmt, str]  # the new text of each node, in source order
+type Edits = dict[ast.expr | ast.stmt, str]  # the new text of each node, in source order
 
 
 class Mutant(NamedTuple):

@@ -3,8 +3,6 @@
 Each run is a fork, which saves importing the libraries again. The parent must therefore never import roamcast.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

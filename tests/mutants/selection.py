@@ -1,7 +1,5 @@
 """The choice and order of the test files that run against a mutant. Paths are relative to the checkout."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

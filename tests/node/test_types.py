@@ -1,7 +1,5 @@
 """Validation of routes, and paths in a tree."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.types import EventId, LinkId, has_loop, is_valid_route_record, link_text, route_index, tree_path

@@ -1,7 +1,5 @@
 """Checks runs of the shipped scenarios access-points and access-points-mqtt."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from roamcast.analysis.io.run import read

@@ -1,7 +1,5 @@
 """The files of this checkout, and copies of it for tests that change them."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Running the `roamcast` command in a subprocess, or in the test's own process."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

@@ -1,7 +1,5 @@
 """Small evaluations and handmade results, for the tests of `roamcast reproduce`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from operator import itemgetter

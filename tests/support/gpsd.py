@@ -1,7 +1,5 @@
 """A real gpsd on loopback, fed by gpsfake."""
 
-from __future__ import annotations
-
 import operator
 import os
 import signal

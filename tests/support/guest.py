@@ -1,7 +1,5 @@
 """Starts `roamcast` for the tests and the benchmark of the guest."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

@@ -1,7 +1,5 @@
 """Folders whose files would shadow real modules if the folder were on `sys.path`."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

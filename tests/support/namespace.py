@@ -1,12 +1,8 @@
 """Running test code in a temporary network namespace."""
 
-from __future__ import annotations
-
 import os
 import traceback
 from collections.abc import Callable
-
-from roamcast.emulation.linux import kernel
 
 
 def in_new_namespace(job: Callable[[], object]) -> str:
@@ -16,7 +12,7 @@ def in_new_namespace(job: Callable[[], object]) -> str:
     if pid == 0:
         output = ""
         try:
-            kernel.unshare(kernel.CLONE_NEWNET)
+            os.unshare(os.CLONE_NEWNET)
             job()
         except BaseException as error:
             traceback.print_exc()

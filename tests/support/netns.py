@@ -1,7 +1,5 @@
 """Scenarios and helpers for runs in the world netns."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

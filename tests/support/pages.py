@@ -1,7 +1,5 @@
 """Reads the examples in the documentation, and follows its tutorials."""
 
-from __future__ import annotations
-
 import contextlib
 import glob
 import io

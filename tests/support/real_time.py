@@ -3,8 +3,6 @@
 The test fails unless one of MAX_ATTEMPTS attempts passes. A failure inside `with safety():` is final.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

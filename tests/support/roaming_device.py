@@ -1,7 +1,5 @@
 """A client that walks past three brokers and crashes once, and a recount of its disruptions from the raw records."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Small scenarios and readers of run directories, for end-to-end tests."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

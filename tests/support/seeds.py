@@ -3,8 +3,6 @@
 The seeds are fixed, unless the option `--histories` asks for fresh ones.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """A stand-in for a run, in a module that a sweep's worker can import quickly."""
 
-from __future__ import annotations
-
 import os
 import time
 

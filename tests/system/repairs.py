@@ -4,8 +4,6 @@ A repair starts at the world's `radio_down`, not when a node notices. It ends wh
 again by tree links that are open at both ends and have a working radio link.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The node on a Raspberry Pi's architectures: Debian's Python and a fleet's wheels under qemu-user."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

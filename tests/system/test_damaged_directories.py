@@ -1,7 +1,5 @@
 """Commands on damaged run directories and studies: no traceback, and no lost file."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

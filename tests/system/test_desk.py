@@ -1,7 +1,5 @@
 """Six real nodes on one bridge follow a random-waypoint trace, with wall clocks that are hours apart."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ To simulate the power cut, every fsync is recorded, the daemons are killed, and 
 the last fsync.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Roamcast with the lowest version of each dependency that pyproject.toml admits. This needs a package index."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A newcomer's first task: one command, from a scenario to a report."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

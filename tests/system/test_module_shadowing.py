@@ -1,7 +1,5 @@
 """Python files in the working directory are never imported, not even by Spark's workers."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

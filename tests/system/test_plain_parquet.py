@@ -1,7 +1,5 @@
 """After any sequence of sweeps and analyses, plain Spark and pandas find every run once in each table's folder."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Complete runs of the real node in `sim`: delivery, records and repeatability."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The world hwsim needs only Debian's packages. The tests of the world mininet need Mininet-WiFi on this machine.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -3,8 +3,6 @@
 As on a Pi without a country, NetworkManager has the only radio and keeps it blocked, and the home folder is private.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import subprocess

@@ -1,7 +1,5 @@
 """A roaming client for netns/test_roaming.py: subscribes, publishes, and logs its deliveries until terminated."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Common set-ups: a base station, textbook random waypoint, and a graph."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """Paths, placements and settings as users write them by hand, from the file to the delivery ratio."""
 
-from __future__ import annotations
-
 import tomllib
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The shipped scenarios load, are listed in their README, and match their descriptions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

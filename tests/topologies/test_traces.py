@@ -1,7 +1,5 @@
 """Scenarios that follow a trace."""
 
-from __future__ import annotations
-
 import tomllib
 
 import pytest

@@ -3,8 +3,6 @@
 This runs before the schema, so the tables may contain anything. Invalid values are left for the schema to report.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable
@@ -36,7 +34,7 @@ from roamcast.topologies.scenario.inputs import link_table
 from roamcast.topologies.scenario.schema.mobility import kind_of
 from roamcast.topologies.scenario.schema.run import NAME
 
-Tables = dict[str, Any]
+type Tables = dict[str, Any]
 DEFAULT_SEEDS = 3  # hosts
 MAX_NUMBER = 1e15  # a TOML integer can be too large to convert to float
 _FLOW_LIST_DEPTHS = {"hosts": 1, "to": 1, "pairs": 2}  # the keys of [workload.flows] that name hosts
@@ -211,7 +209,7 @@ def _resolve_trace(path: Path, table: Tables) -> str | None:
         table["trace"] = str(given.parent.resolve() / given.name if keep_link else given.resolve())
     except mobility.TraceError as error:
         return f"{path}: mobility.trace: {error}"
-    except (OSError, RuntimeError, ValueError):  # a symlink loop, too long a name, or a NUL byte
+    except OSError, RuntimeError, ValueError:  # a symlink loop, too long a name, or a NUL byte
         return format_problem(path, "mobility.trace", show(table["trace"]), "expected the name of a file")
     if "format" in table:
         return None

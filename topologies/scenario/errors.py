@@ -1,7 +1,5 @@
 """Error messages for scenarios and studies: one line per problem, with file, key, the value found and a hint."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import re
@@ -20,7 +18,7 @@ from roamcast.node.schema import config
 from roamcast.topologies.scenario.schema import aliases
 from roamcast.topologies.scenario.schema.run import NAME
 
-Finding = tuple[str, str, str]  # key, the value found, hint
+type Finding = tuple[str, str, str]  # key, the value found, hint
 PLUGIN_KEYS = tuple(f"node.{key}" for key in config.PLUGIN_KEYS)
 MAX_REPORTED = 20
 HOST_LISTS = ("hosts", "link", "roam", "pairs")  # keys that name several hosts
@@ -328,7 +326,7 @@ def show(value: object) -> str:
     """Return a value in TOML-like notation, truncated to 60 characters."""
     try:
         text = json.dumps(value, ensure_ascii=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         text = str(value)
     return text if len(text) <= 60 else text[:57] + "..."
 

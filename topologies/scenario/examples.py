@@ -1,7 +1,5 @@
 """The shipped scenarios, studies and strategies: finding them by name, and copying them for editing."""
 
-from __future__ import annotations
-
 import os
 import re
 import tomllib

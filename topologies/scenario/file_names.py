@@ -4,8 +4,6 @@ A name may contain placeholders, as in `scen-{speed}-{seed}`, and then stands fo
 run's seed, and a study gives the other values. A placeholder may have a format of Python's, as in `{seed:03}`.
 """
 
-from __future__ import annotations
-
 import glob
 import math
 import os

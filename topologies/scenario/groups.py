@@ -3,8 +3,6 @@
 A "follower" is a host that moves according to [mobility], because it has neither a position nor a group's model.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from random import Random
@@ -20,7 +18,7 @@ from roamcast.topologies.scenario.schema.groups import MAX_GROUP_SIZE, Group
 from roamcast.topologies.scenario.schema.mobility import Static, kind_of
 from roamcast.topologies.scenario.schema.run import Hosts
 
-Table = dict[str, Any]
+type Table = dict[str, Any]
 
 
 def subtables(table: object) -> dict[str, Table]:

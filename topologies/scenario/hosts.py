@@ -5,8 +5,6 @@ host with another id has it as its name (nodes 1, 2 of a trace) or in its name (
 unless `hosts.numbers` defines their meaning.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Dotted keys and their values, as `--set` and studies use them: `run.seed = 3`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter
@@ -13,7 +11,7 @@ from roamcast import toml_file
 from roamcast.node.schema import secret
 from roamcast.topologies.scenario.errors import ScenarioError, show
 
-Tables = dict[str, Any]
+type Tables = dict[str, Any]
 # The keys that name files.
 PATH_KEYS = (
     "mobility.trace",

@@ -1,7 +1,5 @@
 """Loads a scenario: reads its files, merges them, applies the defaults and validates the result."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -227,7 +225,7 @@ def _missing_file_hint(path: Path) -> str:
     """Suggest a file with a similar name in the same folder, or else an example."""
     try:
         names = sorted(file.name for file in path.parent.glob("*.toml") if file.name != path.name)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         names = []
     near = difflib.get_close_matches(path.name, names, 1, 0.8)
     if (name := path.name + ".toml") in names:
@@ -281,7 +279,7 @@ def _resolve_base(child: Path, base: object) -> Path:
     try:
         if path.resolve().is_file():
             return path
-    except (OSError, RuntimeError):  # a symlink loop, or too long a name
+    except OSError, RuntimeError:  # a symlink loop, or too long a name
         pass
     near = _missing_file_hint(path)
     raise ScenarioError.at(

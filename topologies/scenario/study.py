@@ -13,8 +13,6 @@ metric = "ratio"
 half_width = 0.01
 """
 
-from __future__ import annotations
-
 import difflib
 import itertools
 import json
@@ -60,7 +58,7 @@ RESERVED = {  # keys that a setting cannot have, with the reason
 TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a study
 # A parameter has the unit of the key of the same name in one of these tables.
 PARAMETER_SECTIONS = ("mobility", "radio", "churn", "workload")
-Layers = Sequence[tuple[Path, dict[str, Any]]]  # a scenario's file and its bases
+type Layers = Sequence[tuple[Path, dict[str, Any]]]  # a scenario's file and its bases
 
 
 class Stop(Section):

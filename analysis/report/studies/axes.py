@@ -1,7 +1,5 @@
 """Choose the x axis and the lines of a figure from the keys in which runs differ."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Sentences that say which setting of a study is best in a metric, and which others the runs cannot tell from it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from roamcast.analysis.comparison.compare import ALPHA

@@ -1,7 +1,5 @@
 """The HTML report of several runs: its page, and the content for the seeds of one setting."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -30,7 +28,7 @@ LISTED = (
 )
 PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "outage_median")
 MAX_DISRUPTIONS = 10
-Row = Sequence[str | Cell]
+type Row = Sequence[str | Cell]
 
 
 class Table(NamedTuple):

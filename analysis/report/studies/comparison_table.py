@@ -1,7 +1,5 @@
 """The table of settings by metrics, which the text, LaTeX and HTML forms of a comparison share."""
 
-from __future__ import annotations
-
 import math
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """Scenario keys and their values as a paper prints them: "speed (m/s)", "range = 250 m" and "no churn"."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The points of figures over the rows of a table: a column's distribution, and the phases of a disruption."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

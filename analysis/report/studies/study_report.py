@@ -1,7 +1,5 @@
 """The HTML report of a study or a comparison: metrics against the swept key, the tests, and the reasons for losses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice

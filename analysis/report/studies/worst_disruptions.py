@@ -1,7 +1,5 @@
 """The costliest disruptions of several runs, each with the command that explains it."""
 
-from __future__ import annotations
-
 import heapq
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`roamcast capture`: record, print and analyse packet captures. Each action is a module."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING, cast
 

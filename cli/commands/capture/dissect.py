@@ -1,7 +1,5 @@
 """`roamcast capture dissect`: print a capture with one line per frame, or write the Wireshark dissector."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 from datetime import UTC, datetime

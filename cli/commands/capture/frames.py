@@ -1,7 +1,5 @@
 """`roamcast capture frames`: analyse captures, and compare them with their run's records."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

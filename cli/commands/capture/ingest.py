@@ -1,7 +1,5 @@
 """`roamcast capture ingest`: convert the records and captures of runs to Parquet."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`roamcast capture record`: write an interface's traffic to a pcap file."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

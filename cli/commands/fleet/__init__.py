@@ -1,7 +1,5 @@
 """`roamcast fleet`: run a scenario on real devices, over SSH."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

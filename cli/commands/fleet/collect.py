@@ -1,7 +1,5 @@
 """`roamcast fleet collect`: merge the records of field nodes into a run directory, and analyse it."""
 
-from __future__ import annotations
-
 import argparse
 from collections import Counter
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`roamcast trace`: generate, inspect, convert and plot trace files, and list their contacts."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

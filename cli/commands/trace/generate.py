@@ -1,7 +1,5 @@
 """The model options of `roamcast trace generate`. They become a scenario, so checks and movement match a run's."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

@@ -1,7 +1,5 @@
 """The text that `roamcast trace` prints."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

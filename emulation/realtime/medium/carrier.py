@@ -3,8 +3,6 @@
 Each world supplies the device I/O (`Devices`). Frames are captured per host, and attempts are logged (frame_log.py).
 """
 
-from __future__ import annotations
-
 import select
 from collections.abc import Callable, Iterable, Sequence
 from os import read
@@ -25,7 +23,7 @@ READ_BYTES = 4096  # enough for an MTU of 1500 plus headers
 BATCH = 16  # frames read from one host before the others have their turn
 HEARTBEAT = 0.005  # s between lateness samples; queued frames carry no timestamp
 
-Power = Callable[[int, int], float]  # (sender, receiver) -> current received power in dBm
+type Power = Callable[[int, int], float]  # (sender, receiver) -> current received power in dBm
 
 
 class FrameCaptures(Capture, Protocol):

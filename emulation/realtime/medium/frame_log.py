@@ -5,8 +5,6 @@ out_of_range. The last appears only for unicasts; for a broadcast, every unliste
 `interferers` has for each host in collided the sender of the other frame, as in `Transmission.collided`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -7,8 +7,6 @@ A device that the run has started is known by its Ethernet address. It appears i
 address, and the link's other traffic, such as SSH, stays out.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 

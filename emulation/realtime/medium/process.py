@@ -1,9 +1,8 @@
 """The medium's process: drives the world's carrier, applies faults to radios, flushes files and counts drops."""
 
-from __future__ import annotations
-
 import gc
 import math
+import os
 import select
 import time
 from contextlib import suppress
@@ -206,7 +205,7 @@ class MediumProcess:
         for host, namespace in enumerate(self._namespaces):
             if namespace < 0:
                 continue  # a real device's host
-            kernel.setns(namespace, kernel.CLONE_NEWNET)
+            os.setns(namespace, os.CLONE_NEWNET)
             snmp = [
                 line.split()[1:]
                 for line in Path("/proc/self/net/snmp").read_text().splitlines()

@@ -3,8 +3,6 @@
 A host has its planned address until it assigns itself another. A port learns its device's address from the last frame.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 

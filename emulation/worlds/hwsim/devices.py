@@ -4,8 +4,6 @@ A radio hands over every frame, including beacons, and receives a status with th
 Rates and retries therefore come from the radio model. Each radio has a radiotap capture and an Ethernet capture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from os import write
 from pathlib import Path

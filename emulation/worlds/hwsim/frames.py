@@ -3,8 +3,6 @@
 HWSIM_CMD_FRAME carries a transmitted or received frame. HWSIM_CMD_TX_INFO_FRAME carries a transmission status.
 """
 
-from __future__ import annotations
-
 import struct
 import sys
 from typing import NamedTuple

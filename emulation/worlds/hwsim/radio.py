@@ -4,8 +4,6 @@ Each namespace has its own hwsim netlink socket, so concurrent runs are isolated
 namespace. See drivers/net/wireless/mac80211_hwsim.h and include/uapi/linux/nl80211.h in the kernel.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import fcntl

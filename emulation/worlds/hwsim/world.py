@@ -1,7 +1,5 @@
 """The world hwsim: each host has a mac80211_hwsim radio, and the radio model carries its frames."""
 
-from __future__ import annotations
-
 from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.realtime.plan import Backend, PathLoss
 from roamcast.emulation.worlds.hwsim import radio

@@ -8,15 +8,13 @@ The retries cannot be limited instead, because Linux's rate control ignores `iw 
 are constants. Linux sends broadcasts and ARP as best effort in any case.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct
 from collections.abc import Iterable
 from contextlib import suppress
 
-from roamcast.emulation.linux import genetlink, kernel
+from roamcast.emulation.linux import genetlink
 from roamcast.emulation.worlds.hwsim.radio import IFINDEX, NL80211
 from roamcast.node.host.network.netlink import attribute
 
@@ -38,12 +36,12 @@ class QosMaps:
         self._requests: list[tuple[socket.socket, int, bytes]] = []
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
         for namespace, interface in radios:
-            kernel.setns(namespace, kernel.CLONE_NEWNET)
+            os.setns(namespace, os.CLONE_NEWNET)
             control = genetlink.open_socket()
             index = struct.pack("=I", socket.if_nametoindex(interface))
             attributes = attribute(IFINDEX, index) + attribute(QOS_MAP, UNMARKED_AS_VIDEO)
             self._requests.append((control, genetlink.family(control, NL80211), attributes))
-        kernel.setns(home, kernel.CLONE_NEWNET)
+        os.setns(home, os.CLONE_NEWNET)
         os.close(home)
 
     def apply(self) -> None:

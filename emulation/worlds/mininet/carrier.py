@@ -4,9 +4,8 @@ Updates are sent ten times a second and whenever a link appears or vanishes, and
 does not report its own lateness, but the radios count the frames that it failed to read.
 """
 
-from __future__ import annotations
-
 import math
+import os
 import select
 import socket
 import struct
@@ -180,7 +179,7 @@ class WmediumdCarrier:
         # A real device gets its station's frames from a plain socket, because the capture ring would hold them back.
         self._radio_sockets: dict[int, int] = {}  # the descriptor of such a socket -> its host
         for host in plan.ports:
-            kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
+            os.setns(context.namespaces[host], os.CLONE_NEWNET)
             self._radio_sockets[port.open_port(addresses.INTERFACE)] = host
         for descriptor in (
             *context.endpoints,

@@ -1,7 +1,5 @@
 """Recording the radio links and positions of a user's network, which the run does not control."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Callable, Mapping, Sequence
@@ -16,7 +14,7 @@ from roamcast.emulation.worlds.mininet.wmediumd import MIN_STEP, PositionUpdates
 from roamcast.mobility.io.trace import MOVEMENTS
 
 MAX_WAYPOINTS = 2_000_000  # of all stations together
-Positions = Sequence[Sequence[float] | None]  # [x, y, z] in m by host
+type Positions = Sequence[Sequence[float] | None]  # [x, y, z] in m by host
 
 
 class Tracks:

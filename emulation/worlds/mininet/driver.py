@@ -1,7 +1,7 @@
 """The calls into Mininet-WiFi: builds a network, describes it, and updates its links on request.
 
 This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
-standard library of Python 3.9. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
+standard library of Python 3.11. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
 with the descriptor of each station's namespace. Before these, it sends {"access_point": interface} likewise for each
@@ -9,8 +9,6 @@ radio of an access point. Then {"snrs": [[number, number, dB], ..]} sets links o
 {"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which ends the
 exchange. Only a user's network has surveys, and only a script's stations come with an "interface".
 """
-
-from __future__ import annotations
 
 import contextlib
 import ctypes
@@ -42,7 +40,7 @@ ERROR_TABLE = "frame-errors.ax"  # likewise; wmediumd appends "ax" to the name t
 SNR_UPDATE = 1  # wmediumd's message type
 SNR_REQUEST = struct.Struct("!B6s6si")  # type, two MAC addresses, dB
 SNR_REPLY = struct.Struct(f"!{1 + SNR_REQUEST.size}xB")  # type, the request, error code
-PIDFD_GETFD = 438
+PIDFD_OPEN, PIDFD_GETFD = 434, 438  # system calls; conda-forge's Python lacks `os.pidfd_open`
 SO_RCVBUFFORCE = 33
 RECEIVE_BUFFER = 16 << 20  # bytes
 NETLINK_GENERIC = 16
@@ -259,16 +257,21 @@ def script_errors(path: str) -> Iterator[None]:
         raise Failed(f"{where}: raised {type(error).__name__} ({detail}); correct the script") from None
 
 
+def _syscall(number: int, *arguments: int) -> int:
+    result: int = ctypes.CDLL(None, use_errno=True).syscall(number, *arguments)
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
 def enlarge_buffers(pid: int) -> None:
     """Enlarge the receive buffers of a process's netlink sockets, with pidfd_getfd(2). Raises OSError."""
-    process = os.pidfd_open(pid)
+    process = _syscall(PIDFD_OPEN, pid, 0)
     try:
         for name in os.listdir(f"/proc/{pid}/fd"):
             if not os.readlink(f"/proc/{pid}/fd/{name}").startswith("socket:"):
                 continue
-            copy = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_GETFD, process, int(name), 0)
-            if copy < 0:
-                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+            copy = _syscall(PIDFD_GETFD, process, int(name), 0)
             with socket.socket(fileno=copy) as sock:
                 if sock.family == socket.AF_NETLINK:
                     sock.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)

@@ -1,9 +1,7 @@
 """Finding the user's Mininet-WiFi installation, and listing its missing parts.
 
-`roamcast.mininet` loads this file into a user's script, so it needs only the standard library of Python 3.9.
+`roamcast.mininet` loads this file into a user's script, so it needs only the standard library of Python 3.11.
 """
-
-from __future__ import annotations
 
 import contextlib
 import os
@@ -16,7 +14,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from roamcast.emulation.linux import kernel, programs
+from roamcast.emulation.linux import programs
 
 UPSTREAM = "https://github.com/intrig-unicamp/mininet-wifi"
 # The clones of Mininet-WiFi and wmediumd are found here without any variable, because sudo drops those.
@@ -127,7 +125,7 @@ def _start_wmediumd(program: str, cwd: Path) -> subprocess.CompletedProcess[str]
 
     def leave_radios_alone() -> None:
         with contextlib.suppress(OSError):  # whoever may not do this may not become their medium either
-            kernel.unshare(kernel.CLONE_NEWNET)
+            os.unshare(os.CLONE_NEWNET)
 
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "config").write_text('ifaces: { ids = ["02:00:00:00:00:00"]; };')

@@ -1,10 +1,8 @@
 """Importing Mininet-WiFi without the libraries behind its plots, aircraft and mobility models.
 
 Mininet-WiFi imports them all at once, which takes many seconds and fails if one is missing. Here each is imported on
-first use. Like the driver, this file runs in Mininet-WiFi's Python, and needs only the standard library of Python 3.9.
+first use. Like the driver, this file runs in Mininet-WiFi's Python, and needs only the standard library of Python 3.11.
 """
-
-from __future__ import annotations
 
 import importlib
 import os

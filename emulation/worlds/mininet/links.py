@@ -4,8 +4,6 @@ A script can change a network in ways that Mininet-WiFi does not know about. If 
 links, the links count as unknown, and the run has no physical bound.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

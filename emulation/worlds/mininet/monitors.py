@@ -6,8 +6,6 @@ A monitor shows each received frame with its signal, and each sent frame with th
 reported (net/mac80211/status.c). hwsim0 shows neither, and mixes in the radios of every other run on the machine.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import select
@@ -19,7 +17,6 @@ from contextlib import suppress
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import AIR, RADIOTAP, file_header
 from roamcast.emulation.capture.sniffer import Monitor, Ring, SnifferError, open_ring
-from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import PathLoss, Plan
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.mininet import snr
@@ -64,14 +61,14 @@ class Monitors:
         self.queueing_delay = QueueingDelay()
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
         for host, namespace in enumerate(namespaces):
-            kernel.setns(namespace, kernel.CLONE_NEWNET)
+            os.setns(namespace, os.CLONE_NEWNET)
             self._open(plan, host, INTERFACE)
         for namespace, interface in plan.access_points:
-            kernel.setns(namespace, kernel.CLONE_NEWNET)
+            os.setns(namespace, os.CLONE_NEWNET)
             monitor = f"air{socket.if_nametoindex(interface)}"  # access points share a namespace
             add(interface, monitor)
             self._open(plan, ACCESS_POINT, monitor)
-        kernel.setns(home, kernel.CLONE_NEWNET)
+        os.setns(home, os.CLONE_NEWNET)
         os.close(home)
         if not plan.scenario.mininet:  # a user's radios stay on
             for host in plan.late():

@@ -4,8 +4,6 @@ Mininet-WiFi runs as a child of the supervisor, in its own network and mount nam
 machine's radios or processes, and the kernel removes the whole network when the supervisor ends.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import socket
@@ -76,7 +74,7 @@ def _connect_script(name: str) -> Channel:
     end = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         end.connect(os.environ[driver.SOCKET])
-    except (KeyError, OSError):
+    except KeyError, OSError:
         raise Refused(
             f"mininet.attached: the network of this scenario belongs to {name}; run that script, or remove the table "
             "[mininet] to replay only its movement"

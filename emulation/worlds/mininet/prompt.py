@@ -3,8 +3,6 @@
 `roamcast run --cli` starts this file with `roamcast exec`, which also reaches runs in virtual time.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import socket

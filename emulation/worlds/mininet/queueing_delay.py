@@ -4,8 +4,6 @@ The stations' broadcasts serve as probes: they wait for all earlier frames but b
 A broadcast is seen at its sender's interface, and again on the sender's monitor once wmediumd has sent it.
 """
 
-from __future__ import annotations
-
 from array import array
 
 import numpy as np
@@ -19,7 +17,7 @@ LLC_IPV4 = b"\xaa\xaa\x03\x00\x00\x00" + IPV4
 # A packet that was seen only once is forgotten after this many seconds. It was encrypted, or its host went down.
 MAX_AGE = 30.0
 
-Packet = tuple[int, bytes]  # the sender, and its IPv4 packet
+type Packet = tuple[int, bytes]  # the sender, and its IPv4 packet
 
 
 class QueueingDelay:

@@ -5,8 +5,6 @@ error table carries fast fading and `radio.loss`, which wmediumd draws for every
 both directions, so a pair gets that of the weaker one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

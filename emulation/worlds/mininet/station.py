@@ -1,12 +1,11 @@
 """Preparing a Mininet-WiFi station to act as a host."""
 
-from __future__ import annotations
-
+import os
 import socket
 
 from roamcast.emulation import addresses
 from roamcast.emulation.capture.sniffer import open_ring
-from roamcast.emulation.linux import kernel, netlink
+from roamcast.emulation.linux import netlink
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await_carrier
 from roamcast.emulation.worlds.mininet import monitors
@@ -20,7 +19,7 @@ def make(plan: Plan, host: int) -> int:
 
     Raises NotJoined, SnifferError and OSError.
     """
-    kernel.setns(plan.stations[host], kernel.CLONE_NEWNET)
+    os.setns(plan.stations[host], os.CLONE_NEWNET)
     interface = plan.interface(host).name
     try:
         await_carrier(interface, JOIN_TIMEOUT)

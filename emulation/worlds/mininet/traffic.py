@@ -1,7 +1,5 @@
 """The traffic on wmediumd's channel, counted from the transmit status that each radio's monitor reports."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.emulation.capture import radiotap

@@ -3,8 +3,6 @@
 Positions are interpolated from the trace at the time of each update, so a run that falls behind does not drift.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import count, product
 

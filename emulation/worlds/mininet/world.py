@@ -1,7 +1,5 @@
 """The world mininet: hosts are Mininet-WiFi's stations, and wmediumd carries their frames."""
 
-from __future__ import annotations
-
 from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.realtime.plan import Backend
 from roamcast.emulation.worlds.mininet import monitors, network, station

@@ -1,7 +1,5 @@
 """Ethernet frame I/O on the hosts' TAP devices and on the ports of real devices."""
 
-from __future__ import annotations
-
 from os import write
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The world netns: each host has a TAP device, which the medium reads and writes."""
 
-from __future__ import annotations
-
 import os
 
 from roamcast.emulation import addresses

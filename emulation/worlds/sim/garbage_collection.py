@@ -1,7 +1,5 @@
 """Settings of the garbage collector for simulations, which hold many long-lived objects."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

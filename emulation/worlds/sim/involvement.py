@@ -5,8 +5,6 @@ Messages and timers inherit the current cause, which separates overlapping recon
 unchanged: a message is identified by its position in its channel.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
@@ -34,7 +32,7 @@ ROUTING_MESSAGES = (
 )
 
 
-Cause = tuple[str, LinkId]  # ("lost", the link that was lost), or ("gained", a new one that replaces none)
+type Cause = tuple[str, LinkId]  # ("lost", the link that was lost), or ("gained", a new one that replaces none)
 
 
 class Involvement:

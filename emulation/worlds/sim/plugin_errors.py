@@ -1,7 +1,5 @@
 """Watches the plug-ins of a simulation, and locates their errors in the source, the network and simulated time."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -35,7 +33,7 @@ def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator
     try:
         yield
         compare()
-    except (DiskFull, MemoryError, plugins.PluginError):
+    except DiskFull, MemoryError, plugins.PluginError:
         raise
     except Exception as error:
         files = [plugin.file for plugin in config.selected_plugins(scenario.node.model_dump()).values()]

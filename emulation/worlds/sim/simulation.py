@@ -4,8 +4,6 @@ The same scenario and seed give byte-identical output, so nothing here may depen
 hashes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any

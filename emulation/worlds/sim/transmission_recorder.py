@@ -1,7 +1,5 @@
 """Records what happens to each frame that carries an event: the kinds `radio_transmissions` and `radio_dropped`."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -40,9 +38,11 @@ _UNSIGNED = rb"([\x00-\x17]|\x18.|\x19..|\x1a....)"
 _CODES = b"|".join([re.escape(cbor2.dumps(code)) for code in (wire.Event.code, wire.TaggedEvent.code)])
 _EVENT_START: Final = re.compile(rb"[\x88-\x8f](?:%b)%b[\xf9-\xfb]" % (_CODES, 3 * _UNSIGNED), re.DOTALL)
 
-Carried = tuple[str, str, list[int] | None]  # the event's id, the type of its message, and the recipients
-Losses = tuple[dict[int, int], set[int]]  # the interferers by host, and the hosts in range
-Attempt = tuple[Transmission, int, float, Sequence[int], Losses | None]  # with its number, end (s) and hosts reached
+type Carried = tuple[str, str, list[int] | None]  # the event's id, the type of its message, and the recipients
+type Losses = tuple[dict[int, int], set[int]]  # the interferers by host, and the hosts in range
+type Attempt = tuple[
+    Transmission, int, float, Sequence[int], Losses | None
+]  # with its number, end (s) and hosts reached
 
 
 class TransmissionRecorder:

@@ -4,8 +4,6 @@ Running hosts forward datagrams hop by hop over the medium. The routing is ideal
 sends no messages of its own.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from heapq import heappop, heappush

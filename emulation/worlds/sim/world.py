@@ -1,7 +1,5 @@
 """The World implementation of `sim`, which connects the simulation to a scenario's workload and faults."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable

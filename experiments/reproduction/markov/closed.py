@@ -3,8 +3,6 @@
 jaeger-self-managing-thesis, sections 3.5.1 to 3.5.3. All traffic is in messages per second, summed over all links.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

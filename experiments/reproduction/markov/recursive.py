@@ -4,8 +4,6 @@ jaeger-self-managing-thesis, section 3.5.4. All traffic is in messages per secon
 printed equations contradict the closed form; the docstrings of (3.42), (3.49), (3.53) and (3.57) give the corrections.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -14,7 +12,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-Array = NDArray[np.float64]
+type Array = NDArray[np.float64]
 
 
 @dataclass(frozen=True, eq=False)

@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V. FIFO links pass message ob
 Routing, reconciliation and forwarding are the node's own code.
 """
 
-from __future__ import annotations
-
 from roamcast.experiments.reproduction.overlay.parameters import OverlayError, Parameters
 from roamcast.experiments.reproduction.overlay.simulation import run
 

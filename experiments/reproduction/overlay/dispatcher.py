@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A. Clients are not modeled,
 local client.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The base class of the brokers in the papers' simulators, which have no radio, acknowledgements or rate limits."""
 
-from __future__ import annotations
-
 import math
 
 from roamcast.node import wire

@@ -5,8 +5,6 @@ character, equivalent to the filter `text contains "x"`. PatternTable matches by
 which is over ten times faster than the general index.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from functools import cache

@@ -4,14 +4,12 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A. The components and the m
 tree. A missing link's ends therefore lie in different components, and no link between those two closes a cycle.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections import deque
 from heapq import heapify, heappop, heappush
 
-Edge = tuple[int, int]  # the lower end first
+type Edge = tuple[int, int]  # the lower end first
 
 
 def balanced(count: int, degree: int, rng: random.Random) -> list[Edge]:

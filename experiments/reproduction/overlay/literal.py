@@ -6,8 +6,6 @@ redundant subscriptions and unsubscriptions after a link is lost. Receivers igno
 only the message count differs. As in the node, entries belong to a link's incarnation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from roamcast.node.filters import Filter

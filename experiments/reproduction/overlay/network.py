@@ -8,8 +8,6 @@ Every action has a cause: the index of a reconfiguration, or -1. Messages and ti
 the costs of overlapping reconfigurations.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from heapq import heappop, heappush
@@ -75,7 +73,7 @@ def loses(salt: int, link: int, rate: float) -> bool:
 _BITS = 2**64 - 1
 
 
-Entry = tuple[float, int, End | None, Any, int]  # time, order, end or None, message or action, cause
+type Entry = tuple[float, int, End | None, Any, int]  # time, order, end or None, message or action, cause
 
 
 class Network:

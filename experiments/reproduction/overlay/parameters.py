@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A. The defaults are Table I
 in the paper's figures on subscription tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import Annotated

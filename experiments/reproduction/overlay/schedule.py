@@ -5,8 +5,6 @@ Each purpose has its own random stream, so a sweep over T_u keeps the reconfigur
 the subscriptions.
 """
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A. `Script` holds the whole
 same order as a tree protocol would. `Scripted` is one node's view.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
@@ -15,8 +13,8 @@ from roamcast.node.overlay import Plan
 from roamcast.node.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId
 
-Edge = tuple[NodeId, NodeId]
-Notify = Callable[[NodeId, str, tuple[Any, ...]], None]  # node, notice of the core, its arguments
+type Edge = tuple[NodeId, NodeId]
+type Notify = Callable[[NodeId, str, tuple[Any, ...]], None]  # node, notice of the core, its arguments
 
 
 class Script:

@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V. The overhead is the traffi
 all dispatchers are in the stable core, reconfigurations cause all of it.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Mapping, Sequence
@@ -31,7 +29,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.types import LinkId
 
 _NONE: frozenset[bytes] = frozenset()
-Counts = Mapping[str, Sequence[float]]  # message type -> (messages, patterns or bits)
+type Counts = Mapping[str, Sequence[float]]  # message type -> (messages, patterns or bits)
 WAIT = 0.5  # s that a dispatcher waits for a reply, which may be lost when reconfigurations overlap
 
 

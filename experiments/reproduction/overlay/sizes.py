@@ -5,8 +5,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A and Table II: a message's
 `number_bits` each: one for an id, epoch or sequence number, and two for a filter's hash.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 

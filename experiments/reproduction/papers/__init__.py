@@ -1,7 +1,5 @@
 """The claims, charts and tables of each evaluation, one module each."""
 
-from __future__ import annotations
-
 from importlib import import_module
 
 from roamcast.experiments.reproduction.evaluation import Evaluation

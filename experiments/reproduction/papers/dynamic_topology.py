@@ -4,8 +4,6 @@ The three savings are those of cugola-murphy-picco-mobile-environment, section 5
 docs/results/dynamic-topology.md lists the parameters that the paper leaves open.
 """
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from itertools import pairwise

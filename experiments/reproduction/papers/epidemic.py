@@ -3,8 +3,6 @@
 Both summarize an evaluation whose text we did not have, so all parameters are ours; see docs/results/epidemic.md.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation, Table

@@ -3,8 +3,6 @@
 The section has no evaluation, so the experiments that test its guarantees are ours (thesis/layered.py).
 """
 
-from __future__ import annotations
-
 from operator import itemgetter
 
 import numpy as np

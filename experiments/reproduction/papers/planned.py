@@ -4,8 +4,6 @@ thesis/exchanges.py does the runs. The length of the cycle is not swept: it resu
 gives no numbers, so the claims are orders and trends.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from functools import partial

@@ -4,8 +4,6 @@ cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost per reconfigu
 on, divided by their number. Table II's weights are in analysis/metrics/weights.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast.analysis.metrics.weights import WEIGHTS

@@ -3,8 +3,6 @@
 thesis/optimizing.py does the runs. Each also charges its events to the static tree and to the lower bound.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import numpy as np

@@ -3,8 +3,6 @@
 thesis/hierarchy.py does the runs, and reproduction/markov has the analysis.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The node adds ids one at a time, which would dominate the run time. This vectori
 uses the same hashes and gives the same answers, false positives included; a test compares whole runs.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import lru_cache
@@ -18,7 +16,7 @@ from roamcast.experiments.reproduction.thesis.jobs import Workload
 from roamcast.node.overlay.optimize.bloom import HASHES, Cache, Sample, digest, layout
 from roamcast.node.types import EventId
 
-Positions = NDArray[np.uint32]  # (events, HASHES): the bits of each id in a filter
+type Positions = NDArray[np.uint32]  # (events, HASHES): the bits of each id in a filter
 _BATCH = 10_000  # events that are hashed together
 _SPAN = 2048  # events that are looked up together
 

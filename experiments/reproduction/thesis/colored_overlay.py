@@ -4,8 +4,6 @@ jaeger-self-managing-thesis, section 4.5.3. Links are FIFO, and a message takes 
 and `hop_delay_max`. As in the thesis, nobody learns that a message went over a link that the far end does not know.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial

@@ -3,16 +3,14 @@
 A group is the brokers of one event, V(n): its publisher's first, then those of its subscribers, all different.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-Floats = NDArray[np.float64]
-Groups = NDArray[np.intp]  # (groups, brokers in each)
+type Floats = NDArray[np.float64]
+type Groups = NDArray[np.intp]  # (groups, brokers in each)
 
 
 class Costs(NamedTuple):

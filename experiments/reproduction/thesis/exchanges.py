@@ -5,8 +5,6 @@ events to be under way everywhere, and stop when the last control message has ar
 run checks every delivery and every table.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import lru_cache, partial
 from itertools import count

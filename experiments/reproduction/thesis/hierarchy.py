@@ -5,8 +5,6 @@ classes do not interact, so a run may simulate only some of them; its results ar
 one of the patterns of overlay/events.py.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import cache, partial

@@ -4,8 +4,6 @@ A job is one publisher and its subscribers, all on different brokers. Everything
 seed alone, so all heuristics meet the same work. Times are in ticks.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The two experiments on the colored tree: corrupt it and watch it heal, or exchange links under load."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection
 from functools import partial

@@ -4,8 +4,6 @@ Between two changes of the tree or of a job's brokers, all events of a job cost 
 them at each change. It charges the same events to the initial tree and to the lower bound.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import numpy as np

@@ -5,8 +5,6 @@ and their ids go straight to the caches of their brokers. Only associativity rea
 stay empty unless a run asks for them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import cache, partial
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The runtime of a broker in the thesis's simulators."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Any

@@ -5,8 +5,6 @@ with BRITE's top-down model: a Waxman graph of domains, and a Waxman graph of ro
 that model. Bandwidths are left out, because no experiment uses them.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 
@@ -20,8 +18,8 @@ PLANE, SQUARE = 1000.0, 100.0  # HS and LS: the sides of the plane and of the sq
 BETA = 0.2  # alpha (0.15) scales all probabilities alike, so it has no effect when the number of links is fixed
 LINKS = 2  # m: the links that each node adds
 
-Floats = NDArray[np.float64]
-Integers = NDArray[np.int64]
+type Floats = NDArray[np.float64]
+type Integers = NDArray[np.int64]
 
 
 class Underlay(NamedTuple):

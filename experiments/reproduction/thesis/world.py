@@ -5,8 +5,6 @@ the scripted tree. Links are reliable and FIFO, and their bandwidth has no limit
 world's hooks, and may add components to its brokers' cores.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any

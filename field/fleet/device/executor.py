@@ -5,8 +5,6 @@ does not trust the manager, so it checks each command's signature and sequence n
 signed command. The reply is JSON: the error, or null.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

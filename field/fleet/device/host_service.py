@@ -10,8 +10,6 @@ answers each request on `agent.HOST_SOCKET`, once it has carried it out, with wh
 It begins with a trial node, which leaves no records, so that a device that cannot run a node is refused before the run.
 """
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import os

@@ -4,8 +4,6 @@ The service runs as the node's user, and passes verified commands to executor.py
 the agent, as JSON on a Unix socket.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import time

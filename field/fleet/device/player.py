@@ -1,7 +1,5 @@
 """The service roamcast-workload: makes the calls that fleet/workload.py planned, as a client of the local node."""
 
-from __future__ import annotations
-
 import json
 import math
 import os
@@ -24,7 +22,7 @@ from roamcast.node.host.files import atomic_write
 WORKLOAD = agent.CONFIG / "workload.cbor"
 SAVE_INTERVAL = 2.0  # Seconds between writes of the scenario's progress.
 RETRY_DELAY = 0.2  # Seconds between attempts to find the run or to reach the node.
-Call = tuple[float, str, dict[str, Any]]
+type Call = tuple[float, str, dict[str, Any]]
 
 
 class ClockAnchor(TypedDict):

@@ -4,8 +4,6 @@ The radio is in the cell during a run. Otherwise it prefers a home network, whic
 of their range it waits in the cell, where the next run can be started. docs/reference/fleet-file.md has the rules.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Executes a verified start command, with the same functions of the agent that the laptop calls over SSH."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json

@@ -4,8 +4,6 @@ The gateway floods a poll, and each answer returns by unicast along the reverse 
 (RFC 3561, section 6.6). The poll's nonce dates the answers without a common clock, and excludes replayed ones.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import random

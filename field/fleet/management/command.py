@@ -4,8 +4,6 @@ A command states the run in which some devices should be. It supersedes all earl
 missed several needs only the latest.
 """
 
-from __future__ import annotations
-
 import lzma
 import math
 from typing import NamedTuple

@@ -7,8 +7,6 @@ scenario's time, which the receiver takes from the fastest round trip (Cristian'
 An offer proves nothing until its last byte, so the neighbors with offers take turns, in round-robin order.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import random

@@ -1,7 +1,5 @@
 """Management datagrams: the CBOR array [type, sender, fields...], encrypted and authenticated with the group key."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Callable
@@ -58,7 +56,7 @@ class Block(NamedTuple):
     data: bytes
 
 
-Message = Poll | Status | Advertisement | BlockRequest | Block
+type Message = Poll | Status | Advertisement | BlockRequest | Block
 _TYPES: tuple[type[Message], ...] = Poll, Status, Advertisement, BlockRequest, Block
 _FIELDS = {number: list(get_type_hints(kind).values()) for number, kind in enumerate(_TYPES)}
 

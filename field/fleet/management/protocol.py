@@ -1,7 +1,5 @@
 """Joins the parts of the management protocol on one device."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import trio

@@ -1,7 +1,5 @@
 """A device's latest command, which survives a power cut."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from dataclasses import dataclass

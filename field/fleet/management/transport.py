@@ -1,7 +1,5 @@
 """The UDP socket of the management protocol, on the node's first interface and the port above the node's."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """BonnMotion's .movements files: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match

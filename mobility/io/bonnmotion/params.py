@@ -1,7 +1,5 @@
 """The .params file next to a BonnMotion trace: duration, number of nodes, dimensions and projection."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass

@@ -10,8 +10,6 @@ reading is right, and a file that looks like another format is refused unless .p
 nodes.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from array import array

@@ -1,7 +1,5 @@
 """Writes BonnMotion's .movements and .params files: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

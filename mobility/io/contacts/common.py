@@ -1,7 +1,5 @@
 """The parser that the contact formats share, and their declarations (docs/reference/formats/contacts.md)."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Contacts as `up` and `down` events, as in The ONE's ConnectivityONEReport and ConnectivityDtnsim2Report."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from collections.abc import Iterable, Iterator
@@ -14,7 +12,7 @@ from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
 _MESSAGES = ("C", "S", "DE", "A", "DR", "R")  # the other actions in The ONE's StandardEvents files
-_Event = tuple[str, str, str, str]  # time, host, host, state
+type _Event = tuple[str, str, str, str]  # time, host, host, state
 
 
 def _read_conn(source: Source) -> Movement:

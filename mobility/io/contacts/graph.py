@@ -4,8 +4,6 @@ A graph becomes a contact trace of duration 0 whose contacts never end, so it fi
 with link qualities becomes a link table.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import reprlib

@@ -1,7 +1,5 @@
 """Contacts as intervals: `a b start end`, Haggle's sightings (CRAWDAD cambridge/haggle), BonnMotion's LinkDump."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

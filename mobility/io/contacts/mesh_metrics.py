@@ -1,7 +1,5 @@
 """The delivery ratios that the links of a mesh map state or imply (docs/reference/formats/links.md)."""
 
-from __future__ import annotations
-
 import math
 import reprlib
 from collections.abc import Mapping, Sequence

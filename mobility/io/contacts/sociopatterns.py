@@ -1,7 +1,5 @@
 """SocioPatterns' contact lists (sociopatterns.org): `t i j` means contact during the 20 s that end at t."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source

@@ -1,7 +1,5 @@
 """The rules by which the GPS readers turn tracks and logs into hosts."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections import Counter
@@ -18,7 +16,7 @@ from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError,
 from roamcast.mobility.io.values import infer_time_unit, is_number, number, timestamp
 from roamcast.mobility.movement import Movement
 
-Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or latitude, height; NaN if unknown
+type Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or latitude, height; NaN if unknown
 DAMAGED = "damaged lines skipped"
 _UNKNOWN_HEIGHT = -9999.0  # m: loggers write this or less
 _WALKING_SPEED = 1.4  # m/s

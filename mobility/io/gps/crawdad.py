@@ -3,8 +3,6 @@
 See docs/reference/formats/gps.md.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

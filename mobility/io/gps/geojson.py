@@ -1,7 +1,5 @@
 """Tracks in GeoJSON (RFC 7946), with times where common converters put them: docs/reference/formats/gps.md."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

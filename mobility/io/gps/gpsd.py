@@ -1,7 +1,5 @@
 """gpsd's JSON reports (gpsd_json(5)), as `gpspipe -w` logs them: docs/reference/formats/gps.md."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator
@@ -36,7 +34,7 @@ def _reports(collector: FixCollector) -> Iterator[tuple[int, dict[str, Any]]]:
         for match in _FLAT.finditer(text):
             try:
                 report = json.loads(match[0], object_pairs_hook=partial(unique_members, collector.path))
-            except (ValueError, TraceError):  # a name twice: two torn reports have run together
+            except ValueError, TraceError:  # a name twice: two torn reports have run together
                 continue
             if report.get("class") == "TPV":
                 rest -= len(match[0])

@@ -1,7 +1,5 @@
 """The output of SUMO's `traceExporter.py --gpsdat-output`: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 
 from roamcast.mobility.io.base import Format, Head, Match, Source

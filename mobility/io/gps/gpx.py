@@ -1,7 +1,5 @@
 """GPX 1.0 and 1.1 (topografix.com/gpx.asp): docs/reference/formats/gps.md."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from html import escape

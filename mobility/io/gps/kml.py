@@ -1,7 +1,5 @@
 """KML 2.2 (OGC 07-147r2) with Google's gx:Track: docs/reference/formats/gps.md."""
 
-from __future__ import annotations
-
 import math
 import re
 from array import array
@@ -18,7 +16,7 @@ from roamcast.mobility.io.values import iso
 from roamcast.mobility.io.xmlfile import Element, elements
 from roamcast.mobility.movement import Movement
 
-Events = Iterator[tuple[bool, Element]]
+type Events = Iterator[tuple[bool, Element]]
 # SUMO does not declare the prefix gx.
 _NAMESPACES = r"gx:|https?://(www\.google\.com/kml/ext|(www\.opengis\.net|earth\.google\.com)/kml)/2\.\d/?"
 

@@ -1,7 +1,5 @@
 """NMEA 0183 logs, as described in gpsd's "NMEA Revealed": docs/reference/formats/gps.md."""
 
-from __future__ import annotations
-
 import math
 import re
 from array import array
@@ -134,7 +132,7 @@ def _epochs(collector: FixCollector) -> np.ndarray:
     for line, fields in _sentences(collector):
         try:
             record = _parse_sentence(collector, fields)
-        except (ValueError, LookupError):  # one in 256 damaged sentences passes the checksum
+        except ValueError, LookupError:  # one in 256 damaged sentences passes the checksum
             collector.source.count(DAMAGED)
             continue
         if record is None:

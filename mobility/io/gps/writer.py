@@ -1,7 +1,5 @@
 """Helpers of the GPS writers: each host's positions in degrees, and a file per host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -17,7 +15,7 @@ from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import present_at
 
-Rows = list[list[float]]  # time, latitude, longitude and perhaps height
+type Rows = list[list[float]]  # time, latitude, longitude and perhaps height
 TRACKS = Capabilities(
     names=rf"(?! |.*  )[\w -~]{{1,{MAX_NAME}}}(?<! )",
     heights=True,

@@ -1,7 +1,5 @@
 """ns-2's `setdest` files, and the subset that CORE plays: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from functools import partial

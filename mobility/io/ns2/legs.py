@@ -3,8 +3,6 @@
 Parsing a million legs one by one in Python would take too long. All other lines are left to tcl.py.
 """
 
-from __future__ import annotations
-
 import functools
 import io
 import re

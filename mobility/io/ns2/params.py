@@ -1,7 +1,5 @@
 """The duration and number of nodes that an ns-2 trace declares, in a header comment or in a .ns_params file."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -10,8 +10,6 @@ BonnMotion's NSFile puts them into a .ns_params file next to it, CORE puts the d
 says in an activity file when each car is present.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re

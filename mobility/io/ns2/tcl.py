@@ -3,8 +3,6 @@
 No Tcl is run. Loops, variables and procedures are refused, because they may move nodes.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Iterator
@@ -127,7 +125,7 @@ def join_continuations(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator
         yield begin, " ".join(parts)
 
 
-Command = Place | Leg | Switch | Create | Ignored
+type Command = Place | Leg | Switch | Create | Ignored
 
 
 def parse_line(path: Path, number: int, line: str) -> list[Command]:

@@ -1,7 +1,5 @@
 """Writes ns-2 and CORE scripts. Positions read back within rounding, because the format has speeds, not arrivals."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator

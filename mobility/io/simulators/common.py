@@ -1,7 +1,5 @@
 """Helpers of the simulator formats: lines of words, XML records, and snapshots of all hosts at one time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field

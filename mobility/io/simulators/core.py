@@ -1,7 +1,5 @@
 """Node positions in CORE's scenarios, as XML and as the older .imn: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

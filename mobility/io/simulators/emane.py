@@ -1,7 +1,5 @@
 """Location and path loss events in EMANE's emulation event logs (EEL): docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import math
 import re
 from pathlib import Path

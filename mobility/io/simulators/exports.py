@@ -1,7 +1,5 @@
 """Read-only formats that BonnMotion exports: GloMoSim, WiseML, ANSim and its interval format."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The files of Mininet-WiFi's replayingMobility example, one per host: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 
 from roamcast.mobility.io.base import Capabilities, Files, Format, Match, Source, Target

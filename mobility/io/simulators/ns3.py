@@ -1,7 +1,5 @@
 """The course changes that ns-3's MobilityHelper::EnableAscii logs: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import math
 import re
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The ONE's external movement and its LocationSnapshotReport: docs/reference/formats/simulators.md."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 See docs/reference/formats/simulators.md and "FCDOutput" in SUMO's manual.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -33,7 +31,7 @@ _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _BOOLEANS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _TYPES = {"DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
 _TYPES |= {f"DEFAULT_{name}TYPE": "vehicle" for name in ("VEH", "BIKE", "TAXI", "RAIL")}
-Reader = Callable[[Source], Iterator[Snapshot]]
+type Reader = Callable[[Source], Iterator[Snapshot]]
 
 
 def _host_name(kinds: dict[str, str], kind: str, name: str) -> str:

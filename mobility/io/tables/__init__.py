@@ -1,7 +1,5 @@
 """Tables with one position per row, as CSV (RFC 4180) or Parquet: docs/reference/formats/index.md."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from roamcast.mobility.io.base import Capabilities, Format, Match

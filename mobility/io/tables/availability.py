@@ -11,8 +11,6 @@ Without a state, periods could be either. They are sessions if each host has one
 column, such as a cause. Otherwise they are refused.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A column of a table, and the numbers in it. The decimal mark is chosen once for all its cells."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Calendar dates in the notations of spreadsheets, databases and loggers."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The meaning and the unit of a column, from its heading."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Link tables as CSV and similar text, including k7 (docs/reference/formats/links.md)."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterator, Mapping, Sequence

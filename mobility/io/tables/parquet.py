@@ -1,7 +1,5 @@
 """Reads the rows of a Parquet file as text, which keeps every digit and lets CSV and Parquet share one reader."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 
@@ -39,7 +37,7 @@ def read_rows(path: Path, data: bytes, types: dict[int, set[type]]) -> Rows:
         yield 0, file.schema_arrow.names
         batches = file.iter_batches(2048, use_threads=False)
         yield from enumerate((row for batch in batches for row in zip(*map(_to_text, batch.columns))), 1)
-    except (pa.ArrowException, OSError, ValueError):
+    except pa.ArrowException, OSError, ValueError:
         raise FormatMismatch(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
 
@@ -59,5 +57,5 @@ def _to_text(column: Any) -> list[str]:
         return ["" if cell is None else str(cell.total_seconds()) for cell in column.to_pylist()]
     try:
         return [(cell or "").replace("\0", "") for cell in column.cast("string").to_pylist()]
-    except (pa.ArrowInvalid, pa.ArrowNotImplementedError):  # a list or a geometry, in a column that is seldom needed
+    except pa.ArrowInvalid, pa.ArrowNotImplementedError:  # a list or a geometry, in a column that is seldom needed
         return list(map(str, column.to_pylist()))

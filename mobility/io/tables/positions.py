@@ -1,7 +1,5 @@
 """Turns tables with one position per row into a movement."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

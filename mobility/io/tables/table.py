@@ -3,8 +3,6 @@
 It finds the header, checks the rows, and reports what it skips: docs/reference/formats/index.md.
 """
 
-from __future__ import annotations
-
 import re
 from array import array
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The times in a table. Each column has one kind: numbers, dates, times of day or durations."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Writes a movement as a CSV or Parquet table."""
 
-from __future__ import annotations
-
 import io
 
 import numpy as np

@@ -3,8 +3,6 @@
 The action would run at once, and nothing would happen later.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Iterator

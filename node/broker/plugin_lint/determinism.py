@@ -1,7 +1,5 @@
 """Finds random numbers and clocks that the run does not control, so that one seed would give different results."""
 
-from __future__ import annotations
-
 import ast
 import os
 import random

@@ -1,7 +1,5 @@
 """Checks a plug-in's methods against its base class: the node would never call a hook whose name is wrong."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
@@ -11,6 +9,7 @@ from typing import Any
 
 from roamcast.node.broker.plugin_lint.source import Function, Mistake, Source
 from roamcast.node.reconcile import Reconciler
+from roamcast.node.routing.constructor import signature
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.strategies.strategy import MeshStrategy
@@ -49,8 +48,8 @@ def _signature_problem(cls: type, name: str, required: Callable[..., Any]) -> st
         return f"{cls.__name__} does not define {name}"
     if inspect.iscoroutinefunction(method):
         return f"{cls.__name__}.{name} is async, but the node awaits nothing, so remove `async`"
-    expected = list(inspect.signature(required).parameters)
-    found = list(inspect.signature(method).parameters)
+    expected = list(signature(required).parameters)
+    found = list(signature(method).parameters)
     if not _accepts(method, required):
         if expected[:1] == ["self"] and found[:1] != ["self"]:
             return f"{cls.__name__}.{name} lacks `self` as its first parameter"
@@ -63,14 +62,14 @@ def _signature_problem(cls: type, name: str, required: Callable[..., Any]) -> st
 
 def _accepts(method: Callable[..., Any], required: Callable[..., Any]) -> bool:
     try:
-        inspect.signature(method).bind(*inspect.signature(required).parameters)
+        signature(method).bind(*signature(required).parameters)
     except TypeError:
         return False
     return True
 
 
 def _parameters(method: Callable[..., Any]) -> str:
-    return ", ".join(name for name in inspect.signature(method).parameters if name != "self")
+    return ", ".join(name for name in signature(method).parameters if name != "self")
 
 
 def _hooks(interface: type) -> list[str]:

@@ -4,8 +4,6 @@ The objects found were created when Python loaded the plug-in, so the hosts of a
 and arguments are not followed; snapshot.py notices what a run changes through them.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Mapping

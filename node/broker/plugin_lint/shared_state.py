@@ -3,8 +3,6 @@
 Hosts would then exchange knowledge without a message. An object that is only read, such as a table, is harmless.
 """
 
-from __future__ import annotations
-
 import ast
 import bisect
 import heapq

@@ -1,7 +1,5 @@
 """Notices during a simulation that a plug-in has changed an object that all hosts share, by whatever way."""
 
-from __future__ import annotations
-
 import ast
 import operator
 import random

@@ -1,7 +1,5 @@
 """The source code of a plug-in: its author's files, and the syntax trees of the functions and classes in them."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys

@@ -1,7 +1,5 @@
 """Estimates the age of a message from a timestamp of another host, whose clock is not synchronized with this one."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from roamcast.node.util.containers import BoundedDict

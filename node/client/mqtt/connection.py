@@ -1,7 +1,5 @@
 """One connection to an MQTT 5 broker. Paho speaks the protocol, and trio waits for the socket."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import socket
@@ -41,7 +39,7 @@ LISTEN_TIME = 0.6  # s in which another bridge's watermark would arrive
 REPEAT_INTERVAL = 2.0  # s after which an unanswered request is sent again
 REPLY_TIMEOUT = 60.0  # s after which an unanswered request ends the connection
 
-Acknowledge = Callable[[], None]
+type Acknowledge = Callable[[], None]
 
 
 @dataclass(frozen=True)

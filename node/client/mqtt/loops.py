@@ -4,8 +4,6 @@ A path with MQTT 3.1.1, such as Mosquitto's default bridge, strips the mark by w
 The message then looks like a client's repetition, so only its timing gives it away.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

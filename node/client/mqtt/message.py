@@ -1,7 +1,5 @@
 """An MQTT application message with its properties (MQTT 5.0, section 3.3.2.3), and its form as an event."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Tells MQTT subscribers about missing messages: the node's gap notices, and the messages that a bridge has dropped."""
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple
 

@@ -7,17 +7,13 @@ The sending bridge names each message's predecessor. The receiving bridge holds 
 arrived, but only briefly, because the mesh may have lost it.
 """
 
-from __future__ import annotations
-
 import bisect
 import math
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME, Predecessor
 from roamcast.node.util.containers import BoundedDict
-
-T = TypeVar("T")
 
 # A message waits this many seconds for a small predecessor, which covers a few retransmissions.
 MIN_WAIT = 0.5
@@ -76,14 +72,14 @@ class Predecessors:
         self._groups.put(first_level(topic), history)
 
 
-class _Held(NamedTuple, Generic[T]):
+class _Held[T](NamedTuple):
     timestamp: int
     after: int  # the predecessor's timestamp, or 0
     deadline: float  # s
     item: T
 
 
-class ReorderBuffer(Generic[T]):
+class ReorderBuffer[T]:
     """The receiver's side. A `key` stands for one group of one bridge, and times are in seconds."""
 
     def __init__(self) -> None:

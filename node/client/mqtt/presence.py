@@ -1,7 +1,5 @@
 """A heartbeat failure detector for bridges. Its results are retained messages, like Mosquitto's notifications."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from roamcast.node.client.mqtt.message import Message

@@ -9,8 +9,6 @@ the version and a digest. A value that differs from its record was changed while
 records share the values' fate if the broker loses its data or returns to an earlier save.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping
 from hashlib import blake2s

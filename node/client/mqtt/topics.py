@@ -1,7 +1,5 @@
 """MQTT topic names and topic filters (MQTT 5.0, section 4.7). A topic filter is called a *pattern* here."""
 
-from __future__ import annotations
-
 from roamcast.node.filters.language import MAX_VALUE, Constraint, Filter
 
 TOPIC = "topic"  # the attribute that holds an event's topic

@@ -6,8 +6,6 @@
 @max_hops the number of hops after which no node passes the event on
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final

@@ -9,7 +9,7 @@ from typing import NamedTuple
 MAX_COORDINATE = 10**9  # m
 _SEMI_MAJOR_AXIS, _ECCENTRICITY_SQUARED = 6378137.0, 6.69437999014e-3  # of WGS 84
 
-Point = tuple[float, float]
+type Point = tuple[float, float]
 
 
 class Position(NamedTuple):
@@ -56,7 +56,7 @@ class Circle(NamedTuple):
         return self.contains(min(max(self.x, other.x_min), other.x_max), min(max(self.y, other.y_min), other.y_max))
 
 
-Area = Rectangle | Circle
+type Area = Rectangle | Circle
 EVERYWHERE = Rectangle(-MAX_COORDINATE, -MAX_COORDINATE, MAX_COORDINATE, MAX_COORDINATE)
 
 

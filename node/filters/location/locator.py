@@ -1,7 +1,5 @@
 """A node's own position, which is added to its publications and checked against events' destination areas."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import deque
 from collections.abc import Mapping

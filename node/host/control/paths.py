@@ -1,7 +1,5 @@
 """Where a node listens, and where programs look for it, if nobody gives a path."""
 
-from __future__ import annotations
-
 import os
 import pwd
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The lines of the control socket, for both ends. docs/reference/control-protocol.md specifies the protocol."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -5,8 +5,6 @@ A program that can open the socket is trusted. A bad request gets an error, and 
 blocking the node. When a connection ends, its subscriptions end too.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -1,7 +1,5 @@
 """A node's status, as specified in docs/reference/control-protocol.md. Reading it changes no protocol state."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Check and load the keys of a real host, for the daemon and for RoamingClient alike."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

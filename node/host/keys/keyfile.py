@@ -8,8 +8,6 @@
 No error quotes the file, because errors end up in logs.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from contextlib import suppress

@@ -7,8 +7,6 @@ A roster has one line for each public key, so `cat` merges rosters, and deleting
 No error quotes a file, because errors end up in logs, and one file is easily given in place of the other.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

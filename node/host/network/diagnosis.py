@@ -10,8 +10,6 @@
 Announcements are not authenticated. They affect only the status and the log.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import struct

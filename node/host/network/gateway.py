@@ -4,8 +4,6 @@ The broker sees one neighborhood. A broadcast leaves on every interface, and a u
 neighbor's latest datagram. If a neighbor shares two links, the replay window discards the second copies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Interfaces are looked up by name, because a device that is unplugged and plugged in again gets a new index.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import ipaddress

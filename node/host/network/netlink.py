@@ -1,7 +1,5 @@
 """Framing and requests of netlink(7)."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Generator, Iterator
@@ -44,7 +42,7 @@ def attribute(kind: int, value: bytes) -> bytes:
     return struct.pack("=HH", length, kind) + value + bytes(-length % 4)
 
 
-def query(protocol: int, kind: int, flags: int, body: bytes) -> Generator[bytes, None, None]:
+def query(protocol: int, kind: int, flags: int, body: bytes) -> Generator[bytes]:
     """Send a request to the kernel, and yield the body of each reply. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as kernel:
         kernel.settimeout(TIMEOUT)

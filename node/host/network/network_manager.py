@@ -1,7 +1,5 @@
 """Borrows a radio from NetworkManager and wpa_supplicant. A reboot gives it back, whatever happens to Roamcast."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads a radio's stations and scan results over nl80211, which any user may do (linux/nl80211.h)."""
 
-from __future__ import annotations
-
 import struct
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """One-off tests of how the kernel and the link treat a node's address and port."""
 
-from __future__ import annotations
-
 import errno
 import select
 import socket

@@ -1,7 +1,5 @@
 """The faults of a host's network set-up that keep nodes in range from hearing each other, with their remedies."""
 
-from __future__ import annotations
-
 import shutil
 from typing import NamedTuple
 

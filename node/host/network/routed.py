@@ -1,7 +1,5 @@
 """The UDP transport for `tree = "fixed"`: unicasts to any IPv4 address and port, along the kernel's routes."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 

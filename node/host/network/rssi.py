@@ -5,8 +5,6 @@ user may read over nl80211, as `iw dev NAME station dump` does. Stations have Et
 neighbor table must translate the sender's IP address first.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import struct

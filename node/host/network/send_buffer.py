@@ -4,8 +4,6 @@ The kernel charges such a datagram to the buffer for up to 3 s, and a full buffe
 buffer is half full, unicasts therefore go only to resolved addresses.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import math

@@ -6,8 +6,6 @@ datagram's source, so a challenge can reach an unverified sender.
 Received datagrams wait in one FIFO queue, which holds a longer burst than the kernel's default socket buffer.
 """
 
-from __future__ import annotations
-
 import errno
 import math
 import socket
@@ -47,7 +45,6 @@ READ_BATCH = 256  # datagrams read from the socket per time slice
 MAX_QUEUED = 1024  # received datagrams; further ones are dropped
 MAX_ECHOES = 2048  # own broadcasts that the kernel may still loop back
 SAMPLE = 32  # sender and receiver record one datagram in this many, to align their clocks
-IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
 
 _FAMILY_NAMES = {"ipv4": "IPv4", "ipv6": "IPv6 link-local"}
 _HEADER = schema.header().layout
@@ -191,7 +188,7 @@ class UdpTransport:
         """Return ancillary data that fixes the source address, since the MAC covers it and there may be several."""
         if self._family == "ipv6":
             return socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, struct.pack("16sI", _packed(self.address), self._scope[-1])
-        return socket.IPPROTO_IP, IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))
+        return socket.IPPROTO_IP, socket.IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))
 
     # ---- receiving
     def listen(self, env: InputClock, broker: Receiver) -> None:

@@ -1,7 +1,5 @@
 """Put a radio into its network, or restore it: print and run the commands that `wifi_setup` plans."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Plans the commands that put an 802.11 interface into ad hoc or mesh mode. `wifi_control` runs them."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import re

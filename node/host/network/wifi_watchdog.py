@@ -6,8 +6,6 @@ The Raspberry Pi's driver also ignores the requested BSSID (raspberrypi/linux#44
 creates a new one. A move can therefore end in the old cell, and resetting a lone radio splits the network.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterable

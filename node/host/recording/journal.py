@@ -16,8 +16,6 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
 A journal holds no secrets: only the numbers and fingerprints of group keys, and the roster of public keys.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import json

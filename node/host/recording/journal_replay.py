@@ -1,7 +1,5 @@
 """Runs a node again from its journal alone, so that a fault from the field can be debugged offline."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Callable, Iterator, Mapping
@@ -36,8 +34,8 @@ MAX_LINE_BYTES = 1 << 24
 _RESTORE = "restore the file from a copy"
 _MAY_DIFFER = "so the records may differ from the node's"
 
-Warn = Callable[[str], object]
-Record = dict[str, object]
+type Warn = Callable[[str], object]
+type Record = dict[str, object]
 
 
 class JournalError(RoamcastError):

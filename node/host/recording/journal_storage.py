@@ -1,16 +1,12 @@
 """The storage's part of a journal. The results of all queries are recorded, so a replay needs no database."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcast.node.host.control.protocol import decode_bytes, encode_bytes
 from roamcast.node.storage import Change, Committed, Opened, Row, Storage, StorageError
-
-T = TypeVar("T")
 
 
 class JournaledStorage:
@@ -43,7 +39,7 @@ class JournaledStorage:
     def close(self, changes: Sequence[Change]) -> None:
         self._storage.close(changes)
 
-    def _query(self, name: str, query: Callable[[], T], encode: Callable[[T], object]) -> T:
+    def _query[T](self, name: str, query: Callable[[], T], encode: Callable[[T], object]) -> T:
         try:
             result = query()
         except StorageError as error:
@@ -97,7 +93,7 @@ class ReplayStorage:
     def close(self, changes: Sequence[Change]) -> None:
         pass
 
-    def _next(self, kind: type[T]) -> T:
+    def _next[T](self, kind: type[T]) -> T:
         result = self._results.popleft() if self._results else None
         if isinstance(result, StorageError):
             raise result

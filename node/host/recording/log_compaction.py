@@ -1,7 +1,5 @@
 """Shrinks a rotated segment of the record log to the records that the delivery analysis needs."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Generator, Iterable, Iterator
@@ -22,7 +20,7 @@ _PREFIX = re.compile(
 _CARRIED = re.compile(rb'"repeated_lines":(\d+)')
 
 
-def compact(segment: Path) -> Generator[None, None, None]:
+def compact(segment: Path) -> Generator[None]:
     """Rewrite a segment without its dispensable records, atomically. Yields after each STEP. Raises OSError."""
     with segment.open("rb") as source, atomic_write(segment) as target:
         pause_at = STEP

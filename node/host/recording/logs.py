@@ -189,7 +189,7 @@ class FieldRecordLog(RecordLog):
         self._next_sync = 0.0  # s on the monotonic clock
         self._reported_slow = False
         self._compacted: set[Path] = set()
-        self._cleanup: Generator[None, None, None] | None = None  # in progress
+        self._cleanup: Generator[None] | None = None  # in progress
         self._cleanup_position = 0  # `_written` at its last step
         if self._can_sync:
             with contextlib.suppress(OSError):
@@ -339,7 +339,7 @@ class FieldRecordLog(RecordLog):
         self._synced, self._carried = False, self._size()
         return full
 
-    def _free_space(self) -> Generator[None, None, None]:
+    def _free_space(self) -> Generator[None]:
         """Compact segments, oldest first, until they fit the budget. If that is not enough, delete the oldest."""
         if (budget := self._budget) is None:
             return

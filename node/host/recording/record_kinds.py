@@ -1,7 +1,5 @@
 """The records that the host adds to those of its broker."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 HOST_KINDS = {

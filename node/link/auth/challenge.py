@@ -13,8 +13,6 @@ If a key holder forges a high counter, the victim's datagrams look stale until i
 handshake resets the window.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from dataclasses import dataclass, field
@@ -76,7 +74,7 @@ _BEACONS = (wire.Hello, wire.News, wire.Beat)
 # A challenge and a reply each take this many bytes, because both hold one nonce.
 _HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))
 
-Messages = tuple[wire.Message, ...]
+type Messages = tuple[wire.Message, ...]
 
 
 class Budget(Protocol):

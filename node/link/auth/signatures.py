@@ -4,8 +4,6 @@ A signature covers the event's id, time, attributes, payload and options, and a 
 change invalidates recorded events. A two-byte hint in front of it identifies the group key and the publisher's key.
 """
 
-from __future__ import annotations
-
 import math
 from hashlib import blake2s
 

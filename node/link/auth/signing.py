@@ -3,8 +3,6 @@
 The package `cryptography` is optional, so only this module imports it, and only on use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -18,7 +16,7 @@ KEY_BYTES = 32
 # A roster holds up to this many keys, which bounds the cache of parsed keys.
 MAX_KEYS = 4096
 
-Roster = Mapping[NodeId, tuple[bytes, ...]]  # a node has several public keys during a key change
+type Roster = Mapping[NodeId, tuple[bytes, ...]]  # a node has several public keys during a key change
 
 
 @dataclass(frozen=True, slots=True)

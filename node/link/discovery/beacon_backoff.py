@@ -16,8 +16,6 @@ interval is at most twice the shortest of those. So the interval shrinks at once
 misses a few beacons is not surprised.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from typing import Final

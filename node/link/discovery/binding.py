@@ -8,8 +8,6 @@ bound one has timed out. A new epoch from the bound address takes over at once. 
 and takes over only after CONFLICT_THRESHOLD datagrams and a timeout of its successor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -9,8 +9,6 @@ A decoder is *in sync* from a HELLO until a checksum fails to match. It then has
 so it never passes on a state that it knows to be wrong. No NEWS or BEAT follows a HELLO whose list is partial.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from hashlib import blake2s
 from typing import Any, Final
@@ -31,7 +29,7 @@ FULL_HELLO_PERIOD: Final = 64
 # This value stands for an unknown or partial state. It is negative, so no beacon's checksum matches it.
 NO_CHECKSUM: Final = -1
 
-HeardList = tuple[tuple[NodeId, Epoch], ...]
+type HeardList = tuple[tuple[NodeId, Epoch], ...]
 
 
 def checksum(hello: wire.Hello) -> int:

@@ -8,8 +8,6 @@ neighbors.py has the states. An entry belongs to one incarnation, and accepts ea
 lasts. Its timeouts never shrink as the measured loss grows, and are bounded whatever interval the neighbor announces.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from functools import cache

@@ -10,8 +10,6 @@ as suspect at most once. `neighbor_up` and `neighbor_down` alternate for a node,
 successor comes up. Going down clears the beacon history, so a link must prove itself again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from typing import Final
@@ -86,7 +84,7 @@ MISSED_BYTES = 5
 # The other fields of HELLO and MISSED take at most this many bytes.
 FIXED_BYTES: Final = 45
 
-Extension = Callable[[], Iterable[wire.Message]]
+type Extension = Callable[[], Iterable[wire.Message]]
 
 
 def _recent_delivery(history: int) -> float:

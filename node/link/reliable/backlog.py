@@ -11,8 +11,6 @@ A message is *waiting* until its first segment leaves, and then *started* until 
 message can be dropped. The messages of one flow start in their order.
 """
 
-from __future__ import annotations
-
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator

@@ -12,8 +12,6 @@ of its own pause, but skips the pause when it has the turn. Bundling changes onl
 channel can start or cease to be bundled at any time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
@@ -53,7 +51,7 @@ MIN_BURST_BYTES: Final = wire.MAX_BODY
 # The header of a datagram takes this many bytes, which the announced duration of a burst must include.
 HEADER_BYTES: Final = wire.overhead()
 
-Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
+type Recipients = list[tuple[NodeId, int, int]]  # node, link token, sequence number
 
 
 class Bundle(NamedTuple):

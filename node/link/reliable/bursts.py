@@ -12,8 +12,6 @@ turn* after a burst that was addressed to it. Every wait ends at a set time, so 
 The bursts of others reserve the channel for at most MAX_SILENT_BURSTS in a row.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

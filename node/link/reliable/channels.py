@@ -21,8 +21,6 @@ delivers, and its owner is notified once. A message that is not droppable is del
 closed.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -89,8 +87,8 @@ IDLE_ACK_INTERVAL: Final = 20.0
 # sender, which by then would have filled the gap or failed.
 GAP_TIMEOUT: Final = 20.0
 
-Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of its size, and the segments in it
-Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
+type Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of its size, and the segments in it
+type Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

@@ -1,7 +1,5 @@
 """The `queueing` record, which shows how long events waited in a node's backlogs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

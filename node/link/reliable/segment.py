@@ -1,7 +1,5 @@
 """Segments: the units that a channel numbers, sends and acknowledges."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

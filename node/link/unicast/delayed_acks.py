@@ -5,8 +5,6 @@ hidden terminals and causes retries. A sender can therefore allow a delay. The a
 immediate one for that sender, or when the delay is over.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """The fragments that wait for one neighbor outside the channels. Flows take turns (fair_queue.py)."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable
@@ -15,7 +13,7 @@ from roamcast.node.types import SendFailure
 # Every fragment is charged this many bytes, as if it were full. Each takes a round trip, however short it is.
 COST: Final = FRAGMENT_BYTES
 
-OnFailure = Callable[[SendFailure], None]
+type OnFailure = Callable[[SendFailure], None]
 
 
 class Transfer:

@@ -4,8 +4,6 @@ A message is *incomplete* from its first fragment until its last one, which may 
 and forgotten. An incomplete message is discarded after REASSEMBLY_TIMEOUT, or earlier if newer ones need its room.
 """
 
-from __future__ import annotations
-
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator

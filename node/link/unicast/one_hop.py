@@ -1,7 +1,5 @@
 """Sends messages of any length to radio neighbors, outside the channels."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

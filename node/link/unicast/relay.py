@@ -13,8 +13,6 @@ which measures the round trip and reveals a departure. The neighbor may delay th
 those gets a single try.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -62,7 +60,7 @@ BLOCK_MESSAGES = 8
 # A delayed acknowledgement waits for up to this many seconds, in which the next block mostly begins.
 ACK_DELAY = 0.7
 
-Handler = Callable[[Peer, wire.Message], None]
+type Handler = Callable[[Peer, wire.Message], None]
 
 
 @dataclass(slots=True)

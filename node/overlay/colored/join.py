@@ -4,8 +4,6 @@ In the thesis all brokers can reach each other. Over radio, a join starts at the
 follows only redirects to neighbors. A broker that finds no parent this way is eventually accepted by a full one.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.overlay import Context

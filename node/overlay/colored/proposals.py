@@ -6,8 +6,6 @@ cycle in the new tree, and each broker joins at most one exchange per period. Th
 disjoint cycles. All state is discarded at the next RECOLOR, so there is nothing to unlock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

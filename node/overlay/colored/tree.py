@@ -7,8 +7,6 @@ and a broker that hears no RECOLOR joins again (join.py). docs/results/self-stab
 from the thesis.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -11,8 +11,6 @@ Source: jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfi
     drain_links        requests exchanges until a stopping broker is a leaf
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Protocol

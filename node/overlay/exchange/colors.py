@@ -9,8 +9,6 @@ no mark, so a broker can unlock before its neighbor does. Earlier gray events tr
 A LATE event has no color and no order: it may cross both links, and the duplicate filter stops the second copy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Source: jaeger-self-managing-thesis, section 4.4.2. Overlapping exchanges can re
 4.4.4), so an initiator retries with random exponential backoff.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

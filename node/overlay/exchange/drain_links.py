@@ -5,8 +5,6 @@ searches for a spare link out of its subtree (spare_search.py). Every cycle pass
 take turns. A child may move below a sibling, which takes the child along later. A root keeps its last child.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from functools import partial

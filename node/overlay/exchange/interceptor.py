@@ -3,15 +3,13 @@
 Source: jaeger-self-managing-thesis, section 4.4.2, algorithm 8 (sendMsg).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.base.interfaces import Channels
 from roamcast.node.types import LinkId
 
-Send = Callable[[Sequence[LinkId], wire.Message], None]
+type Send = Callable[[Sequence[LinkId], wire.Message], None]
 
 
 class Interceptor:

@@ -8,8 +8,6 @@ its subtree. A parent that misses the child's beacons prompts this with FADING, 
 Hysteresis and exponential backoff prevent flapping. A link that breaks first is repaired as usual.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

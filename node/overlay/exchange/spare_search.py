@@ -5,8 +5,6 @@
 3. The child picks the best spare link. Its end in the subtree starts the exchange, on TAKE_SPARE if it is a descendant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol

@@ -4,8 +4,6 @@ Every broker has at most `max_degree - 1` children. A root thus always has a lin
 can take a child, so any two trees can merge without reversing parent pointers.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.link.discovery.neighbor import JITTER_MARGIN, MAX_PROBES
 from roamcast.node.overlay import Context

@@ -1,7 +1,5 @@
 """The endpoint of a broker on a routed network, which has no broadcasts, and its cache of other brokers' addresses."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable
 from dataclasses import replace
@@ -17,7 +15,7 @@ from roamcast.node.util.containers import BoundedDict
 MAX_CACHED = 256
 FRESH = 60.0  # s after a broker's last datagram for which its address is passed on, and not replaced by a reported one
 
-BrokerAddress = tuple[NodeId, Address]
+type BrokerAddress = tuple[NodeId, Address]
 
 
 class _Entry(NamedTuple):

@@ -5,8 +5,6 @@ and the tree with the higher id joins the other. PONG also fills the cache. In t
 do so too, at a lower rate, because a member may be the only one to know a broker of the other tree.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Neighbors on a routed network: the tree chooses them, and beacons serve only as keepalives."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

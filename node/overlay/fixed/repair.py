@@ -10,8 +10,6 @@ merge    A leader asks a broker of another tree (merge.py).
 An orphan that finds no parent becomes a leader.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple

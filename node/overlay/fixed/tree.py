@@ -1,7 +1,5 @@
 """The fixed-network tree at one broker. Each parent keeps its children informed of their siblings and ancestors."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.fixed.adoption import Adoption, BoundedJoin

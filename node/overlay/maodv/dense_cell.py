@@ -3,8 +3,6 @@
 If all of them answered a broadcast, or retried at once, congestion would keep breaking further links.
 """
 
-from __future__ import annotations
-
 import math
 
 from roamcast.node.base.interfaces import LocalNode

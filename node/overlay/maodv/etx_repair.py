@@ -8,8 +8,6 @@ The search costs fewer frames and yields shorter paths. It changes each of the p
 3. The orphan selects by its new depth, in which a lossy link counts as several hops.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.overlay import MAX_DEPTH, Context
 from roamcast.node.overlay.maodv.join import Join
@@ -22,7 +20,7 @@ from roamcast.node.util.containers import BoundedDict
 SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
 BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
 
-ReplyRank = tuple[bool, int]  # a sort key, like the start of a `Rank`
+type ReplyRank = tuple[bool, int]  # a sort key, like the start of a `Rank`
 
 
 class EtxRepair(Repair):

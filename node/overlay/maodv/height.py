@@ -5,8 +5,6 @@ feasibility condition of Babel (RFC 8966, section 3.5.1), with sequence number a
 Label Routing (Mosko and Garcia-Luna-Aceves, ICDCS 2005), gaps between the heights leave room for repairs.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 MODULUS: Final = 2**64  # heights compare like serial numbers (RFC 1982), so a forged one cannot exhaust them

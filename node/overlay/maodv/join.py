@@ -16,8 +16,6 @@ Only h grants with make before break or an optimizer, on a fixed network, and wi
 docs/development/loop-freedom.md has the proof and its premises.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import partial
@@ -38,9 +36,9 @@ MAX_INCOMING = 8  # joins remembered per neighbor
 MAX_NEAR_ENDS = 512  # neighbors whose joins are remembered
 MAX_VALID_WALKS = 128
 
-JoinId = tuple[NodeId, int]  # originator, request number
+type JoinId = tuple[NodeId, int]  # originator, request number
 # Receives "joined", "timeout" or a refusal: "busy", "met" (a loop), "gone" (a broken route) or "far" (MAX_WALK).
-Callback = Callable[[str], None]
+type Callback = Callable[[str], None]
 
 
 class _Outgoing(NamedTuple):

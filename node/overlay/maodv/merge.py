@@ -9,8 +9,6 @@ Our addition: cugola-murphy-picco-mobile-environment describes merges only for f
 The lowest leader does not join others, so it is never busy, and each merge leaves one tree fewer.
 """
 
-from __future__ import annotations
-
 from enum import auto
 from typing import NamedTuple
 

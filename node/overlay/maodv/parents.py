@@ -3,8 +3,6 @@
 A cost is in lossless hops, so that it can be added to a depth.
 """
 
-from __future__ import annotations
-
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.state import TreeNode
 from roamcast.node.types import NodeId, Route

@@ -10,8 +10,6 @@ HEIGHT takes its height around the cycle. The path down to the new parent rises 
 docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from roamcast.node import wire

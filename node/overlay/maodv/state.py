@@ -1,7 +1,5 @@
 """The state machine of a MAODV node, and the tree operations that its subprotocols share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import auto
 from typing import Final, Protocol

@@ -4,8 +4,6 @@ The heuristics ci, mst and mit (jaeger-self-managing-thesis, chapter 5) share th
 Associativity (virgillito-event-routing-reconfiguration) has its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Protocol

@@ -15,8 +15,6 @@ Measuring zones can take seconds. Messages and periods are therefore jobs, which
 (util/workqueue.py). Only jobs change the optimizer's state, but the tree and the table may change between slices.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator, Iterable, Sequence
 from dataclasses import dataclass
@@ -46,7 +44,7 @@ MESSAGE_STEPS = 64
 CACHE_SIZE = 32
 TOLERANCE = 1e-9  # sizes that differ by less than this fraction are equal
 
-Handler = Callable[[LinkId, Any], Job | None]
+type Handler = Callable[[LinkId, Any], Job | None]
 
 
 class Request(NamedTuple):

@@ -5,8 +5,6 @@ bytes, and the seven bits of one id lie in one block. This hardly changes the ra
 `bytes.translate` look up a whole cache at once instead of one bit at a time.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 from collections.abc import Iterable
@@ -20,7 +18,7 @@ HASHES = 7
 MAX_BLOCK_BYTES = 256  # bytes that `bytes.translate` can address
 
 # An id's block, its bits in the block as one number, and for each hash the index of a byte and the bit in that byte.
-Hashed = tuple[int, int, bytes]
+type Hashed = tuple[int, int, bytes]
 
 _ID = struct.Struct("!IIQ")
 _DIGEST = struct.Struct(f"!{1 + HASHES}I")

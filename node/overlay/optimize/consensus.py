@@ -10,8 +10,6 @@ jaeger-self-managing-thesis, section 5.5.4, algorithms 17 and 18:
 A request leaves no state behind, so one that is lost or dropped needs no timer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from roamcast.node import wire

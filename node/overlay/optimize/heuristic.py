@@ -4,8 +4,6 @@ jaeger-self-managing-thesis, section 5.5.3. A cycle of n brokers has n edges. Ed
 last edge is the proposed link, from the last broker back to the first.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple, Protocol
 
 from roamcast.node.types import NodeId, Route

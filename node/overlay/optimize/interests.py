@@ -4,8 +4,6 @@ jaeger-self-managing-thesis, section 5.5.4, `env` in algorithm 17. The costs tha
 the messages, so that all brokers of a cycle use the same numbers.
 """
 
-from __future__ import annotations
-
 from roamcast.node.overlay.optimize.bloom import Sample
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict

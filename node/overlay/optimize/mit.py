@@ -3,8 +3,6 @@
 jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 """
 
-from __future__ import annotations
-
 from roamcast.node.overlay.optimize import Context
 from roamcast.node.overlay.optimize.consensus import Consensus
 from roamcast.node.overlay.optimize.heuristic import Cycle, Interests

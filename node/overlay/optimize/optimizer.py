@@ -1,7 +1,5 @@
 """The base class of the optimizers."""
 
-from __future__ import annotations
-
 from roamcast.node.base.component import Component
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import EventId

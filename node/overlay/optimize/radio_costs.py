@@ -1,7 +1,5 @@
 """Message costs over radio, in transmissions. jaeger-self-managing-thesis, section 5.2.1, leaves the unit open."""
 
-from __future__ import annotations
-
 from roamcast.node.base.interfaces import LocalNode
 from roamcast.node.link import airtime
 from roamcast.node.link.discovery.neighbors import Neighbors

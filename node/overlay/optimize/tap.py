@@ -1,7 +1,5 @@
 """Observation of client activity for an optimizer (jaeger-self-managing-thesis, figure 5.5)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire

@@ -8,8 +8,6 @@
 Carrying runs beside the routing strategy. A carried event goes to this node's clients, and never enters the tree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container
 from dataclasses import dataclass
 from hashlib import blake2s

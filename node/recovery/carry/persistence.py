@@ -1,7 +1,5 @@
 """Keeps a copy of the carried events and retained values in the node's storage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from hashlib import blake2s
 

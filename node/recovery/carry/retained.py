@@ -4,8 +4,6 @@ Every broker holds all values, so a value outlives its publisher and a late subs
 clears a key stays as a tombstone. Otherwise a returning host would bring the old value back.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection
 from typing import NamedTuple

@@ -6,8 +6,6 @@ dropped at any time. Its subscriber then finds no link, and sends a request that
 Times are in seconds of uptime.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Collection, Iterable
@@ -40,7 +38,7 @@ LOOK_BACK = 15.0
 CHAIN_LIFETIME = 600.0
 
 # A subscriber is named by its host and its generation.
-Key = tuple[NodeId, int]
+type Key = tuple[NodeId, int]
 
 
 class Recent(NamedTuple):

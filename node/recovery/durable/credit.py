@@ -1,7 +1,5 @@
 """Credit-based flow control between a node and a durable subscriber, as in AMQP 1.0, section 2.6.7."""
 
-from __future__ import annotations
-
 # A node may send this many bytes ahead of the program. Half of the window, which is granted at a time, holds the
 # largest payload. Any further backlog stays in the publishers' logs, and takes no memory here.
 WINDOW = 512 << 10

@@ -18,8 +18,6 @@ is partly received, and its bytes are charged to the subscriber's `room`. A requ
 on.
 """
 
-from __future__ import annotations
-
 import math
 from enum import auto
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The gap notice. Clients import this module, so it needs only the standard library."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from roamcast.node.schema.record_values import GAP_REASONS

@@ -1,7 +1,5 @@
 """A subscriber's lag. Clients import this module, so it needs only the standard library."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -14,8 +14,6 @@ proves nothing. It only tells whether a request is worthwhile, and the next hear
 Numbers up to 0 stand for the last events of the publisher's previous epoch. Times are in ticks.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from functools import lru_cache

@@ -8,8 +8,6 @@ All checks use the subscriber's own clock, and a time of writing that is never t
 request.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from dataclasses import dataclass

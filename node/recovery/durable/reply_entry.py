@@ -1,7 +1,5 @@
 """An item of LOG_REPLY."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import NamedTuple
 

@@ -10,8 +10,6 @@ event's route. Both travel in TAGGED_EVENT, which extends EVENT. Push uses plain
 Each algorithm implements `interfaces.Recovery`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 

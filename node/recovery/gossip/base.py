@@ -4,8 +4,6 @@ Source: costa-epidemic-reliability, section 4 (startGossipRound, handleGossipMsg
 prevents loops and leads replies back. A round with an empty digest sends nothing, and unsolicited replies are dropped.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from roamcast.node import schema, wire

@@ -3,8 +3,6 @@
 An event is served for `lifetime` from its publication, so that caches cannot renew it from each other forever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

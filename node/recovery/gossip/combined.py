@@ -3,8 +3,6 @@
 Source: costa-epidemic-reliability, section 5. If the chosen algorithm has nobody to ask, the round uses the other.
 """
 
-from __future__ import annotations
-
 from roamcast.node.recovery.gossip.publisher_pull import PublisherPull
 from roamcast.node.recovery.gossip.subscriber_pull import SubscriberPull
 

@@ -8,8 +8,6 @@ Source: costa-epidemic-reliability, section 4.2. We add three rules:
   rare events and never happens for the last one. `gossip_counters = false` turns this rule off.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
@@ -35,8 +33,8 @@ MESSAGE_SOURCES = schema.bound("COUNTERS", "latest", 0, 1)
 MESSAGE_COUNTERS = 100  # at most three datagrams
 BATCH_MESSAGES = 8  # per link
 
-CounterId = tuple[bytes, NodeId, Epoch]  # pattern, publisher, epoch
-EventTag = tuple[bytes, NodeId, Epoch, int]  # a counter and its number for one event
+type CounterId = tuple[bytes, NodeId, Epoch]  # pattern, publisher, epoch
+type EventTag = tuple[bytes, NodeId, Epoch, int]  # a counter and its number for one event
 
 
 def tags_of(event: AnyEvent) -> list[EventTag]:

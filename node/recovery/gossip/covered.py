@@ -10,8 +10,6 @@ depend on the tree, so the ends of a new link only compare digests (PATTERN_DIGE
 Patterns are leased and never withdrawn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import islice
 from typing import NamedTuple, cast

@@ -3,8 +3,6 @@
 Source: costa-epidemic-reliability, section 4.2 and figure 3 (LostBuffer).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Source: costa-epidemic-reliability, section 4.2 and figure 3, right. As in the p
 an event replies, and removes it from the digest.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.recovery.gossip import Context
 from roamcast.node.recovery.gossip.digest import pack, unpack

@@ -4,8 +4,6 @@ Source: costa-epidemic-reliability, section 4.2. A gap in a counter, seen in an 
 the lost buffer. The next gossip round requests them together (the paper's footnote 6).
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.recovery.gossip import Context

@@ -3,8 +3,6 @@
 Source: costa-epidemic-reliability, section 4.1 and figure 2.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.recovery.gossip import Context
 from roamcast.node.recovery.gossip.base import Gossip

@@ -4,8 +4,6 @@ Source: costa-epidemic-reliability, section 4 (missing events are sent out of ba
 rate-limited, because one short request can name a whole cache, and tree repairs share the relay with them.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 

@@ -4,8 +4,6 @@ Source: costa-epidemic-reliability, section 4.2 and figure 3, left. Unlike the f
 it has sent from the digest. Otherwise every cache on the route would send them again.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.recovery.gossip import Context
 from roamcast.node.recovery.gossip.digest import pack, unpack

@@ -4,8 +4,6 @@ While a needed filter exceeds the link's capacity, or has waited too long in the
 announced as well. The wildcard attracts needless events, but loses none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 
 from roamcast.node import wire
@@ -19,7 +17,7 @@ from roamcast.node.types import LinkId
 WILDCARD = Filter()
 MAX_UNSUB_HASHES = 56  # per UNSUB, which then fits a datagram
 
-Keys = tuple[FilterHash, ...]
+type Keys = tuple[FilterHash, ...]
 
 
 def earliest(first: float | None, second: float | None) -> float | None:

@@ -6,8 +6,6 @@ Changes are jobs in the link's lane of the work queue. They wait while the work 
 congested. The table can change at every `yield`, so a job checks a filter's demand just before announcing it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from typing import Protocol
 

@@ -5,8 +5,6 @@ while any link is lagging. After a timeout, the wildcard takes the place of the 
 promise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from roamcast.node.environment import Runtime, Timer

@@ -5,8 +5,6 @@ canonical mergers, so the reconcilers and backfill work on the constituents. Whi
 work queue, new constituents travel unmerged, and withdrawals wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from roamcast.node.base.capacity import FilterQuota

@@ -4,8 +4,6 @@ This is identity forwarding with different keys. A subscription's hash covers it
 no two subscriptions count as identical. On the wire, OWNED adds the subscribers to a SUB or SNAPSHOT.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import blake2s
 

@@ -10,8 +10,6 @@ Versions order the changes of one *generation*, and the times of issue order the
 ages leave out the time in the radios' queues, so two close changes could overtake each other for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 

@@ -15,8 +15,6 @@ Left out are the optional hello messages (6.9), local repair (6.12), gratuitous 
 only", and subnets (7). Sequence numbers do not wrap around.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Iterable, Mapping

@@ -12,8 +12,6 @@ Left out are mobility prediction, passive clustering, the search for another nex
 the source's explicit acknowledgement, and unicast routing. A source without events sends no queries.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ ACK_TIMEOUT = 0.075  # Seconds of waiting for the next hop's reply.
 REPLY_RETRIES = 3  # Repetitions of an unacknowledged reply.
 MAX_ENTRIES = 4096  # Entries of each table.
 
-Group = tuple[str, Any]  # the name and the value of an attribute
+type Group = tuple[str, Any]  # the name and the value of an attribute
 
 
 class Header(NamedTuple):

@@ -1,7 +1,5 @@
 """The base of the plug-ins and baselines that forward events between radio neighbors, without an overlay."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

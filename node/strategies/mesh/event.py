@@ -1,7 +1,5 @@
 """An event as a strategy sees it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from roamcast.node import wire

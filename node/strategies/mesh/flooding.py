@@ -8,8 +8,6 @@ An event is *new*, *waiting* for its delay, or *done*. Only its first copy can s
 being done. A variant differs only in whether the wait starts, how long it is, and whether it ends in a broadcast.
 """
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.link.airtime import broadcast_cost
 from roamcast.node.routing.strategy import Context

@@ -4,8 +4,6 @@ An event's first copy is delivered to the local clients, and then passed to `on_
 `on_duplicate`. No event is sent on once it has reached the hop limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar, Final
 

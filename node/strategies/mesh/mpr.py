@@ -8,8 +8,6 @@ An event is *undecided* while only senders that are no two-way neighbors have br
 neighbor decides once and for all whether this node repeats the event. Relays are selected anew for each beacon.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Set
 

@@ -1,7 +1,5 @@
 """The wire form of a set of node ids: blocks of a first id and a bitmap of the ids after it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
@@ -17,7 +15,7 @@ MAX_GAP: Final = 32
 # Node ids have 32 bits, and a forged bitmap must not yield a higher one.
 MAX_ID: Final = 2**32 - 1
 
-Blocks = tuple[tuple[NodeId, bytes], ...]
+type Blocks = tuple[tuple[NodeId, bytes], ...]
 
 
 def encode(nodes: Iterable[NodeId]) -> Blocks:

@@ -10,8 +10,6 @@ A broker has at most one route per subscriber, of at most `horizon` hops. Only a
 and only by one with another epoch, a higher sequence number, or the same number and fewer hops.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

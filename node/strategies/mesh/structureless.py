@@ -10,8 +10,6 @@ An event is *pending* from its first copy until it is rebroadcast or canceled. A
 once, and a publisher does so without a delay.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A bounded table of other nodes' subscriptions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 

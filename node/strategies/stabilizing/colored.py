@@ -5,8 +5,6 @@ table. An event takes the current color of its publisher and follows the tables 
 changes trees. As section 4.5.5 suggests, a new subscription also enters the current table, and so takes effect at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -5,8 +5,6 @@ lookup. Comparisons run in the work queue, and every filter stays covered betwee
 itself until it is compared, and a merger stays until its constituents are merged again.
 """
 
-from __future__ import annotations
-
 from roamcast.node.base.capacity import FilterQuota
 from roamcast.node.filters import Filter, comparison_cost, dominates, update_cost
 from roamcast.node.filters.cover_index import CoverIndex

@@ -5,8 +5,6 @@ each link. A lease has no duration or timestamp that could be corrupted: it ends
 clock. An expired entry is withdrawn from the neighbors like any other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 

@@ -4,14 +4,12 @@ jaeger-self-managing-thesis, section 3.3.1. An entry's id is the hash of its fil
 subscriber (simple.py). An entry with a garbled id or filter is thus just another entry that nobody renews.
 """
 
-from __future__ import annotations
-
 from roamcast.node.filters import Filter
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 
-Entry = tuple[Hop, FilterHash]
-ByHop = dict[Hop, dict[FilterHash, None]]  # entries; an overrun then only has to copy each hop's ids
+type Entry = tuple[Hop, FilterHash]
+type ByHop = dict[Hop, dict[FilterHash, None]]  # entries; an overrun then only has to copy each hop's ids
 
 
 class Leases:

@@ -9,8 +9,6 @@ which is what equation 3.3 needs, at the one message per entry and period of equ
 The wildcard replaces filters beyond the link's capacity. It is a lease like any other, renewed each round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from roamcast.node.base.interfaces import LocalNode

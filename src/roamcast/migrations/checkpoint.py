@@ -4,8 +4,6 @@ Version 0 has two forms. The later one has the tables of version 1. The earlier 
 times and event ids in place of cursors.
 """
 
-from __future__ import annotations
-
 import ast
 import sqlite3
 from collections.abc import Callable
@@ -17,7 +15,7 @@ FORMAT = Format("a client's checkpoint", 1)
 APPLICATION_ID = 0x524F4132
 _APPLICATION_ID_WITHOUT_CURSORS = 0x524F414D
 
-NormalForm = Callable[[str, object], str]  # of a filter and its area, which may be None
+type NormalForm = Callable[[str, object], str]  # of a filter and its area, which may be None
 
 
 def check(database: sqlite3.Connection, path: str | Path) -> None:

@@ -4,8 +4,6 @@ A device names the version in a file of its own. `run.json` names it for a run's
 Version 0 names none, and its early runs lack `starts.json`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

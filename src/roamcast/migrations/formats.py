@@ -1,7 +1,5 @@
 """The formats in which users store data, each with the version that this code writes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from roamcast.errors import RoamcastError

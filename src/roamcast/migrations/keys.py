@@ -4,8 +4,6 @@ A comment names the version, so that `cat` still merges rosters, and a file that
 0 differs only by the lack of that comment.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

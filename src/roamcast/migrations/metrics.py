@@ -1,14 +1,10 @@
 """The metrics of earlier versions of the tables: other names, other definitions, and those that no longer exist."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from functools import cache
-from typing import NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import NamedTuple
 
 
 class Redefinition(NamedTuple):
@@ -71,7 +67,7 @@ _RENAMED = {
 _EARLIER_KEY = re.compile(rf"(.+)_v({'|'.join(str(change.last) for change in REDEFINITIONS)})")
 
 
-def rename(numbers: Mapping[str, T]) -> dict[str, T]:
+def rename[T](numbers: Mapping[str, T]) -> dict[str, T]:
     """Return the metrics of an earlier version under today's keys."""
     return {_RENAMED.get(key, key): value for key, value in numbers.items()}
 

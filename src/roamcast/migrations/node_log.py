@@ -9,8 +9,6 @@
 Rows of all versions are alike, so an upgrade writes only the header.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import struct
 import zlib

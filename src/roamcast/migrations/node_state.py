@@ -3,8 +3,6 @@
 Version 0 has no key `format`, and perhaps an `epoch`, which is no longer needed.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

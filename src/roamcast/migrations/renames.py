@@ -4,12 +4,10 @@ A table's key lists places, separated by spaces and under their new names. Its v
 use an old name again in its place: a scenario file names no version, so it gets the renames of all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 
-Names = Mapping[str, str]  # new by old
+type Names = Mapping[str, str]  # new by old
 
 
 class Renames(NamedTuple):

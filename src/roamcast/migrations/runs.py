@@ -9,7 +9,7 @@ from contextlib import suppress
 from copy import deepcopy
 from functools import cache
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcast.migrations.formats import Format
 from roamcast.migrations.renames import MESSAGE_VALUES, RENAMES, Names, Renames
@@ -30,8 +30,7 @@ _NEWEST_SETTINGS = {
     "gossip_subscribers": "0-b0c97a53.json",
 }
 
-Tables = dict[str, Any]
-_T = TypeVar("_T")
+type Tables = dict[str, Any]
 
 
 class RunUpgrade(NamedTuple):
@@ -192,9 +191,9 @@ def _tables_named(scenario: Tables, name: str) -> list[Tables]:
     return [owner[name] for owner in owners if isinstance(owner.get(name), dict)]
 
 
-def _by_place(table: Mapping[str, Mapping[str, _T]]) -> dict[str, dict[str, _T]]:
+def _by_place[T](table: Mapping[str, Mapping[str, T]]) -> dict[str, dict[str, T]]:
     """Return a table of `Renames` with one place for each key."""
-    found: dict[str, dict[str, _T]] = {}
+    found: dict[str, dict[str, T]] = {}
     for places, names in table.items():
         for place in places.split():
             found.setdefault(place, {}).update(names)

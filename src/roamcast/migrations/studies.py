@@ -1,7 +1,5 @@
 """A study's table of runs, `runs.parquet`, as earlier versions wrote it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The rows of tables that an earlier version wrote. Each step leaves rows alone that have had it already."""
 
-from __future__ import annotations
-
 import pyarrow as pa
 import pyarrow.compute as pc
 

@@ -4,8 +4,6 @@ Stored tables are never rewritten. Each run keeps the version of its analysis in
 a later warehouse, and is brought up to date as it is read. See also `metrics.py`, `table_rows.py` and `studies.py`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any
@@ -28,7 +26,7 @@ RELEASED_TABLES = {
 _RETIRED_CODES = {"forged-messages": "recording-problem", "missing-unicasts": "recording-problem"}
 # Until version 18, a marker named the temporary folder of a run that its sweep had discarded.
 _SCRATCH_RUN = re.compile(r"/roamcast-run-[^/]+/run$")
-Marker = Mapping[str, Any]
+type Marker = Mapping[str, Any]
 
 
 def version_of(marker: Marker) -> int:

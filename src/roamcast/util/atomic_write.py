@@ -1,7 +1,5 @@
 """Atomic file output: write a temporary file, sync it, and rename it. Symbolic links are never followed."""
 
-from __future__ import annotations
-
 import errno
 import os
 import secrets

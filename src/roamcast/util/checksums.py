@@ -1,7 +1,5 @@
 """CRC-32 fingerprints that detect accidental changes to files."""
 
-from __future__ import annotations
-
 import zlib
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Text that begins like a formula gets an apostrophe in front, as OWASP advises. Numbers stay as they are.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import re
@@ -19,7 +17,7 @@ if TYPE_CHECKING:
 _FORMULA = re.compile(r"'*\s*[-+=@]")
 _NUMBER = re.compile(r"[-+](?:(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]+)?|inf)")
 
-Rows = Iterable[Iterable[object]]
+type Rows = Iterable[Iterable[object]]
 
 
 def write(file: TextIO, rows: Rows) -> None:

@@ -1,7 +1,5 @@
 """Digests of Roamcast's source code, which tell versions apart. A compiled build does not change them."""
 
-from __future__ import annotations
-
 import hashlib
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Loggers for the progress and timing of long operations. `roamcast -v` prints the timings."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Iterator

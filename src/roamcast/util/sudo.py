@@ -1,7 +1,5 @@
 """Commands under sudo: the user behind them, and the ownership of the files that they create."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd

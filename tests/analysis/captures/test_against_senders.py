@@ -3,8 +3,6 @@
 The expected values come from scapy's reader and the node's codec, which share no code with the analysis.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter, defaultdict
 from typing import NamedTuple

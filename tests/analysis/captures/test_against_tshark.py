@@ -1,7 +1,5 @@
 """The capture tables of a run in which links break, compared with tshark's reading of the same files."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections import Counter

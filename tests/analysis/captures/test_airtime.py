@@ -1,7 +1,5 @@
 """Frame durations, against values computed by hand from IEEE 802.11-2020."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 

@@ -1,7 +1,5 @@
 """Warnings about captures, from hand-written aggregates. spark/test_capture_tables.py checks them on Spark's."""
 
-from __future__ import annotations
-
 import pyarrow as pa
 import pytest
 

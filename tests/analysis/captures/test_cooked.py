@@ -1,7 +1,5 @@
 """Linux cooked captures (`tcpdump -i any`) and IP fragments, with frames built by Scapy."""
 
-from __future__ import annotations
-
 import pytest
 from scapy.layers.inet import ICMP, IP, TCP, UDP, fragment
 from scapy.layers.inet6 import ICMPv6ND_NS, IPv6, IPv6ExtHdrFragment, fragment6

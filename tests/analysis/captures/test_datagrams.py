@@ -1,7 +1,5 @@
 """The schema-driven datagram decoder, against the node's codec."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

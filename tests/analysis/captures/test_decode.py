@@ -1,7 +1,5 @@
 """Scapy as an oracle: it writes a capture of each link type and dissects it again, and the rows must agree."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

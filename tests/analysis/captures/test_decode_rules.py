@@ -1,7 +1,5 @@
 """Single rules of the two steps that turn packets into rows."""
 
-from __future__ import annotations
-
 import pyarrow as pa
 import pytest
 

@@ -1,7 +1,5 @@
 """Finding the captures in a folder, and the host of each."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.captures.files import GZIP_RATIO, CaptureSet, list_captures

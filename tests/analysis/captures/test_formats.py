@@ -1,7 +1,5 @@
 """A capture's format and link type are detected from its content."""
 
-from __future__ import annotations
-
 import gzip
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Header variants of real drivers, checksums, and datagrams that cannot be decoded."""
 
-from __future__ import annotations
-
 import struct
 import subprocess
 import zlib

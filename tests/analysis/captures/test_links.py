@@ -1,7 +1,5 @@
 """Counting missed beacons from sequence numbers that wrap."""
 
-from __future__ import annotations
-
 import json
 
 import pyarrow as pa

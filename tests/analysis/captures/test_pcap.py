@@ -1,7 +1,5 @@
 """Reading capture files: formats, damage and splits."""
 
-from __future__ import annotations
-
 import gzip
 import random
 import struct

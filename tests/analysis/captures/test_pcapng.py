@@ -1,7 +1,5 @@
 """The blocks and options of pcapng: drop counts, flags, time offsets and filters."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Dividing captures among tasks."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.captures.files import CaptureSet

@@ -1,7 +1,5 @@
 """The table `signals` of a run, and its warnings."""
 
-from __future__ import annotations
-
 import struct
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The protocols and ports of other programs' frames, which scapy builds."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

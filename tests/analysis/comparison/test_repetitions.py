@@ -1,7 +1,5 @@
 """Intervals and tests cover the input files over which they average, and no other key is averaged."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy import stats

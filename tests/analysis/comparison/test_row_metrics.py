@@ -1,7 +1,5 @@
 """Tests and figures over the rows of a study's tables, against pandas and SciPy."""
 
-from __future__ import annotations
-
 import shutil
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A run that two studies share belongs to both, and counts once in a mean, an interval or a test."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

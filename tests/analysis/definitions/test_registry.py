@@ -1,7 +1,5 @@
 """The registry is well-formed, and computes metrics from facts."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

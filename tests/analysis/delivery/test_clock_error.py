@@ -1,7 +1,5 @@
 """In a field run, latencies are accurate to the clock error, and withheld if that has no bound."""
 
-from __future__ import annotations
-
 import json
 import math
 

@@ -1,7 +1,5 @@
 """Congestion as a loss cause."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The subscription and uptime indexes agree with a check of every instant."""
 
-from __future__ import annotations
-
 import numpy as np
 from hypothesis import given
 

@@ -1,7 +1,5 @@
 """Runs without a tree: events are broadcast, over one-way links too, and are lost by the radio, not by a repair."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

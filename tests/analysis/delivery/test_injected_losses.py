@@ -1,7 +1,5 @@
 """Each loss cause is injected alone into a real run, and the analysis must identify it."""
 
-from __future__ import annotations
-
 import pandas as pd
 import pytest
 

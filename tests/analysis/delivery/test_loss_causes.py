@@ -1,7 +1,5 @@
 """Loss causes in hand-written runs."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Matching of records agrees with the node's own filters on random filters and events."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """Misrouted event messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """The ordering check against the definitions, and from records to the report."""
 
-from __future__ import annotations
-
 import math
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Outcomes of a hand-written run whose every answer is known."""
 
-from __future__ import annotations
-
 import pandas as pd
 import pytest
 

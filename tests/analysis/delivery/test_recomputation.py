@@ -1,7 +1,5 @@
 """Recomputes every outcome of a run with churn from its records, using none of the kernels."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict, deque
 

@@ -1,7 +1,5 @@
 """Safety checks when records are missing or hosts restart. test_outcomes.py has the plain violations."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.delivery.event import Event

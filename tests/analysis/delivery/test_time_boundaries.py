@@ -1,7 +1,5 @@
 """A scenario's round times lie exactly on the edges of windows, subscriptions and bins, despite rounding."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

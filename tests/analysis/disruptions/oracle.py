@@ -3,8 +3,6 @@
 A gap is an edge between two hosts here, and every question about connectivity is answered by a new search.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import groupby

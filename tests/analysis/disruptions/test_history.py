@@ -1,7 +1,5 @@
 """The disruptions of a field test, against those of the same walk in the simulator."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

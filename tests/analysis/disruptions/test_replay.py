@@ -1,7 +1,5 @@
 """The episodes and their pairs in seeded random scenarios, against the brute force of oracle.py."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """`reconciled` and `cleaned`, against the brokers' real tables at each instant of a simulation."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The rows of `disruptions` for hand-written records, and the metrics that follow from them."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

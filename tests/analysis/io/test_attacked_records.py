@@ -1,7 +1,5 @@
 """Any record that a hostile datagram can cause is collected, read and analysed."""
 
-from __future__ import annotations
-
 import json
 import sys
 

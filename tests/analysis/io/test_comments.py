@@ -1,7 +1,5 @@
 """The comments of columns: their text, and their form in Parquet files."""
 
-from __future__ import annotations
-
 import json
 
 import pyarrow as pa

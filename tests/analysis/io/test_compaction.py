@@ -1,7 +1,5 @@
 """Merging a warehouse's files changes no reader's rows, even if it is interrupted."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """Record files give the same tables and summary wherever they are split. For duplicates, see field/test_logs.py."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """Parsing and validation of record lines."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

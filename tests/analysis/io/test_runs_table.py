@@ -1,7 +1,5 @@
 """The tables that describe whole runs have one type for each column, whatever the runs' keys."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The documented schemas are those of the stored tables."""
 
-from __future__ import annotations
-
 import pyarrow.parquet as pq
 import pytest
 

@@ -1,7 +1,5 @@
 """The warehouse: visibility, run ids, change detection and schemas across runs."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

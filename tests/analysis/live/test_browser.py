@@ -1,7 +1,5 @@
 """The live map in Chromium."""
 
-from __future__ import annotations
-
 import json
 import signal
 import threading

@@ -1,7 +1,5 @@
 """`roamcast serve`."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

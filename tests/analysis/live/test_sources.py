@@ -1,7 +1,5 @@
 """The live map's data, from growing record files and from the status of devices."""
 
-from __future__ import annotations
-
 import math
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """A random network's metrics, recomputed in plain Python from its record files."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 

@@ -1,7 +1,5 @@
 """Routing load, airtime and the papers' normalized cost."""
 
-from __future__ import annotations
-
 import math
 
 import pandas as pd

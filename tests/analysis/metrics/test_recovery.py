@@ -1,7 +1,5 @@
 """Metrics of recovered events."""
 
-from __future__ import annotations
-
 import math
 import re
 

@@ -1,7 +1,5 @@
 """The Kaplan-Meier estimator, and the outages' metrics that rest on it."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

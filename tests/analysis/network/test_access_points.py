@@ -1,7 +1,5 @@
 """Changes of access point, and their table in the report."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.network.access_points import Change, changes

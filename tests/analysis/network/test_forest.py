@@ -1,7 +1,5 @@
 """Paths through the tree at one instant, including half-open links."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates

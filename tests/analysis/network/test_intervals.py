@@ -1,7 +1,5 @@
 """Intervals from records of state changes."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 import pandas as pd

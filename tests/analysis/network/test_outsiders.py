@@ -1,7 +1,5 @@
 """A host without records must not be mistaken for an idle broker."""
 
-from __future__ import annotations
-
 import math
 
 import pandas as pd

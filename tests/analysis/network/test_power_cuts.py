@@ -1,7 +1,5 @@
 """The seconds whose records a power cut takes, against the same simulated walk with all its records."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

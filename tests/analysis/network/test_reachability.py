@@ -1,7 +1,5 @@
 """The physical bound, by hand and against Dijkstra's algorithm."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

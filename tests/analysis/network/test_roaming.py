@@ -1,7 +1,5 @@
 """Roaming clients: expected deliveries, loss causes and the cost of moves."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The interval index and join agree with linear scans."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import numpy as np

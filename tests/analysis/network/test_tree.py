@@ -1,7 +1,5 @@
 """Statistics of the tree: planned link exchanges, and its shape over time."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Uptime and expected deliveries when records end early, or the world and the node disagree."""
 
-from __future__ import annotations
-
 import json
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The analysis of one run in this process."""
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import random

@@ -1,7 +1,5 @@
 """`--measure` gives the same metrics as the analysis of the recorded run."""
 
-from __future__ import annotations
-
 import json
 import math
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Diagnostics about deliveries, order and clocks."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

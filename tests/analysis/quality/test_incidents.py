@@ -1,7 +1,5 @@
 """Warnings about recorded incidents."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from html import unescape

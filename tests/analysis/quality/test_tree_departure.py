@@ -1,7 +1,5 @@
 """A run says when and why its network left the tree."""
 
-from __future__ import annotations
-
 from html import unescape
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The report in Chromium: playback, the selection of losses, downloads and layout."""
 
-from __future__ import annotations
-
 import io
 import json
 import time

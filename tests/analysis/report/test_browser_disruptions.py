@@ -1,7 +1,5 @@
 """The disruptions of a report in Chromium: their lane, their table, and each diagram beside the map."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Channel load and queueing in the report."""
 
-from __future__ import annotations
-
 import pyarrow as pa
 import pytest
 

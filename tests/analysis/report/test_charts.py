@@ -1,7 +1,5 @@
 """The charts of the HTML reports."""
 
-from __future__ import annotations
-
 import io
 import re
 

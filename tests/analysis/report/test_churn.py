@@ -1,7 +1,5 @@
 """The report's section on churn, and the ratios over all subscribers."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

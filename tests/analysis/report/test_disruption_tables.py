@@ -1,7 +1,5 @@
 """The report's section on disruptions."""
 
-from __future__ import annotations
-
 import shutil
 
 from roamcast.analysis.io.schema import arrow_schema

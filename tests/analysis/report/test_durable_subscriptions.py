@@ -1,7 +1,5 @@
 """The summary and the report of a run whose only subscriber is down while the publisher's log overflows."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

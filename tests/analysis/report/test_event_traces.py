@@ -1,7 +1,5 @@
 """The sample of losses and events in the report."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import pairwise
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Figures from a frame of runs."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from itertools import pairwise

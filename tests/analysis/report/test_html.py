@@ -1,7 +1,5 @@
 """The report of runs that lack movement, a bound or a tree, and the escaping of recorded text."""
 
-from __future__ import annotations
-
 import json
 import re
 

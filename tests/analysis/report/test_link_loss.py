@@ -1,7 +1,5 @@
 """The loss per link and by distance in the report of a walk."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The report's description of a run, and the legend of its codes."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The disruptions that a report marks and draws, and the limits on them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Disruptions, repairs and handoffs as text."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.io.schema import arrow_schema

@@ -1,7 +1,5 @@
 """Means over seeds, their confidence intervals, and the printed table."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

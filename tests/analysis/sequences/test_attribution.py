@@ -1,7 +1,5 @@
 """Which of the captured messages belong to a repair or a handoff."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.sequences.attribution import (

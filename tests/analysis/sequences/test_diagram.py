@@ -1,7 +1,5 @@
 """The diagrams of scripted breaks and handoffs, against the captures as the node's own codec reads them."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How a diagram merges messages into arrows, labels them, and orders its hosts."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.sequences.activities import AFTERMATH, Activity, find_activities

@@ -1,7 +1,5 @@
 """Reading messages from hand-written captures."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable
 from itertools import count

@@ -1,7 +1,5 @@
 """The notes of a diagram, from the hosts' records."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, notes_of

@@ -1,7 +1,5 @@
 """Finding the repairs and handoffs in a run's tables, with their hosts and times."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.errors import AnalysisError

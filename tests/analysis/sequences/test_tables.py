@@ -1,7 +1,5 @@
 """The tables `repairs` and `handoffs`, against a run's metrics, its traffic records and its captures."""
 
-from __future__ import annotations
-
 import shutil
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """`roamcast capture frames`, `roamcast capture ingest` and the SQL views, on simulated runs."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

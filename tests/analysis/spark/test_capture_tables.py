@@ -1,7 +1,5 @@
 """The aggregates and their warnings. Every case is a capture set of one shared Spark plan."""
 
-from __future__ import annotations
-
 import struct
 from ipaddress import ip_address
 

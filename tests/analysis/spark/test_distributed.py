@@ -1,7 +1,5 @@
 """The plan for large runs, on small runs that are cut into many partitions and buckets."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Folder names and machines that Spark or Hadoop would stumble over."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Spark data source `pcap`."""
 
-from __future__ import annotations
-
 import gzip
 import os
 

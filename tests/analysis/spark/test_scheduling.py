@@ -1,7 +1,5 @@
 """Many runs on Spark: the number of jobs, incremental analysis, failures and progress."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import re

@@ -1,7 +1,5 @@
 """The settings of the embedded Spark for small and for large captures."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`DESCRIBE` explains the columns of tables, records and views."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis import load

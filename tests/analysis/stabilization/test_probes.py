@@ -1,7 +1,5 @@
 """Probes tell sets of filters apart exactly when they match different events."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.stabilization.probes import probe_sets

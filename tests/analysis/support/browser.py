@@ -1,7 +1,5 @@
 """Headless Chromium, with logs of its console and its requests."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

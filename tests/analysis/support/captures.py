@@ -1,7 +1,5 @@
 """Build captures byte by byte, and decode them without Spark."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

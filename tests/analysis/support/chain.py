@@ -3,8 +3,6 @@
 Hosts 0, 1 and 2 form a chain with the tree links A and B. Host 0 publishes at 10 s, and the deadline is at 15 s.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Kill the process that analyses a run, at a chosen point."""
 
-from __future__ import annotations
-
 import os
 import signal
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Hand-written status reports of a fleet's devices."""
 
-from __future__ import annotations
-
 from roamcast.analysis.live.fleet import DeviceReport
 
 

@@ -1,7 +1,5 @@
 """The sequence diagrams of an analysed run."""
 
-from __future__ import annotations
-
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.sequences.activities import find_activities
 from roamcast.analysis.sequences.diagram import Diagram, build_diagram

@@ -1,7 +1,5 @@
 """Hand-written field runs."""
 
-from __future__ import annotations
-
 from tests.analysis.support.rundirs import Log
 
 WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442bfcbe5a90e5731f2")

@@ -1,7 +1,5 @@
 """Hand-written tables of an analysed run, with a repair, a handoff and their messages, for `analysis.sequences`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Small inputs for the tests of parsing and storage."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Running the scenarios of `injections`, and checking the reasons given for their losses."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pandas as pd

@@ -11,13 +11,11 @@ A link break is detected after about 0.2 to 1.1 s (docs/concepts/protocols.md), 
 three beacons, which take at least 0.9 s. The publication windows avoid both transitions.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-Table = dict[str, Any]
+type Table = dict[str, Any]
 
 FORK = [[0, 0], [80, 60], [160, 0], [80, -60], [-100, 0]]  # m; range 110: 0 hears 1, 3 and 4; 2 hears 1 and 3
 ROW = [[100 * host, 0] for host in range(5)]

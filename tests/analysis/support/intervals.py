@@ -1,7 +1,5 @@
 """Random intervals, and an oracle for the physical bound."""
 
-from __future__ import annotations
-
 import heapq
 
 import pandas as pd

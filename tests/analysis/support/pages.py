@@ -1,7 +1,5 @@
 """Reads the tables and charts of an HTML report."""
 
-from __future__ import annotations
-
 import html
 import io
 import json

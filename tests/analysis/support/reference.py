@@ -9,8 +9,6 @@ So were the reasons of losses at hosts that had just restarted, and the metrics 
 The records lack the airtime of ACKs.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import tarfile

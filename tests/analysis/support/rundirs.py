@@ -4,8 +4,6 @@ The model has real movement and contacts, a tree that is repaired once a second,
 It is not an emulator: it only produces records like those of a run.
 """
 
-from __future__ import annotations
-
 import json
 import random
 from collections import defaultdict

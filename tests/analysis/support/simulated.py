@@ -1,7 +1,5 @@
 """Small simulations whose losses, repairs and handoffs have a known cause. Each function returns the run directory."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from pathlib import Path
 

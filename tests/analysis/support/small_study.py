@@ -1,7 +1,5 @@
 """A study of two reconcilers on three traces, whose runs have repairs and handoffs."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

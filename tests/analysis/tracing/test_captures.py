@@ -1,7 +1,5 @@
 """Traces from the captures of an emulation."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run

@@ -1,7 +1,5 @@
 """Hops that are inferred from the nodes' records alone."""
 
-from __future__ import annotations
-
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.tracing.trace import read_traces
 from tests.analysis.support.rundirs import Log

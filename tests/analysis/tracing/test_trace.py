@@ -1,7 +1,5 @@
 """Traces of simulated events, as `Results.trace` returns them."""
 
-from __future__ import annotations
-
 import pytest
 
 import roamcast

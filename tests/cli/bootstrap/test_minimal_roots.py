@@ -1,7 +1,5 @@
 """The README's two commands on a minimal Debian that has only `python3` added."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The real `vagrant up` packs an image into a box. libvirt's test driver then stops it, since it stores no disks."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

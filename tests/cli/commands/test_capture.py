@@ -1,7 +1,5 @@
 """`roamcast capture dissect`."""
 
-from __future__ import annotations
-
 from tests.support.command import here
 
 

@@ -1,7 +1,5 @@
 """`roamcast check`: the summary, --set, and the stabilization time."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The shell completion script, for every command and argument position."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import importlib

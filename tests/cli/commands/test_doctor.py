@@ -1,7 +1,5 @@
 """`doctor`, `run` and `guest build` report all missing prerequisites at once."""
 
-from __future__ import annotations
-
 import os
 import platform
 import venv

@@ -1,7 +1,5 @@
 """`roamcast explain`."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """`roamcast node`: its settings and their warnings."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import asdict
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`roamcast pub` at a real node: its options, and a sensor's pipe that outlasts bad lines and the node's absence."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """`pub` and `sub` on a real node, when their output is read too slowly or cannot be written."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

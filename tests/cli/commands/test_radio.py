@@ -1,7 +1,5 @@
 """`roamcast radio`: flags and node.toml. tests/node/host/network/test_wifi_setup.py covers its commands."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.cli.commands import radio

@@ -1,7 +1,5 @@
 """`roamcast reproduce`: options, evaluations and single runs."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """`roamcast run`: its output, its exit codes, and the files that it leaves."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

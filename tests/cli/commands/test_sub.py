@@ -1,7 +1,5 @@
 """`roamcast sub` warns about a filter that no event can match."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

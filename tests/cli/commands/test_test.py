@@ -1,7 +1,5 @@
 """`roamcast test` on a copy of the checkout with a small suite: selection, order and output."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """`roamcast trace`, on real traces and on small ones with ordinary flaws."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tomllib

@@ -1,7 +1,5 @@
 """`roamcast trace generate`: the movement of a run, in any format."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility, topologies

@@ -1,7 +1,5 @@
 """Runs Python and the command on a copy of the checkout, with its own compiled build."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

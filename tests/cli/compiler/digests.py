@@ -1,7 +1,5 @@
 """A program that simulates short scenarios across the features, and prints a digest of each run's files."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The build that commands make by themselves. The real builds here compile only one module, to be quick."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

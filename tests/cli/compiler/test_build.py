@@ -1,7 +1,5 @@
 """A real, unoptimized build of a copy of the checkout."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """The scapy and tshark dissectors show every message with its name and fields."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """Captures are valid for other tools, complete, and readable after truncation."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

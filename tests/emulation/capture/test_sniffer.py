@@ -1,7 +1,5 @@
 """Capturing on kernel interfaces: completeness, drop counts, and interfaces that disappear and return."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

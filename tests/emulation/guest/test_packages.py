@@ -1,7 +1,5 @@
 """Choosing, downloading and verifying Debian packages."""
 
-from __future__ import annotations
-
 import hashlib
 import http.server
 import io

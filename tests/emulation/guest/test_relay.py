@@ -1,7 +1,5 @@
 """Socket connections relayed through files."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Building and starting the guest, without a real kernel."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import platform

@@ -1,7 +1,5 @@
 """Runs in a real guest are repeatable, reachable while they last, and cleaned up however they end."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

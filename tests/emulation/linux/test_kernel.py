@@ -57,7 +57,7 @@ def test_search_folders_are_relative_to_the_callers_folder(tmp_path, monkeypatch
 def test_an_ordinary_user_becomes_root_of_a_user_namespace_with_its_own_ids(tmp_path, monkeypatch):
     def unshare(flags):
         calls.append(flags)
-        if not flags & kernel.CLONE_NEWUSER:
+        if not flags & os.CLONE_NEWUSER:
             raise OSError(errno.EPERM, "not permitted")
 
     calls = []
@@ -65,7 +65,7 @@ def test_an_ordinary_user_becomes_root_of_a_user_namespace_with_its_own_ids(tmp_
     monkeypatch.setattr(kernel, "os", SimpleNamespace(geteuid=lambda: 1000, getegid=lambda: 50))
     monkeypatch.setattr(kernel, "Path", lambda name: tmp_path / Path(name).name)
     kernel.enter_namespaces()
-    assert calls == [kernel.CLONE_NEWPID, kernel.CLONE_NEWUSER | kernel.CLONE_NEWPID]
+    assert calls == [os.CLONE_NEWPID, os.CLONE_NEWUSER | os.CLONE_NEWPID]
     written = {path.name: path.read_text() for path in tmp_path.iterdir()}
     assert written == {"setgroups": "deny", "uid_map": "0 1000 1", "gid_map": "0 50 1"}
 

@@ -1,7 +1,5 @@
 """Batching of rtnetlink messages, and their effect in the kernel."""
 
-from __future__ import annotations
-
 import os
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How hosts share a crowded channel: the medium against the rules of IEEE 802.11, clause 10.3.4.3."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The medium: who receives a frame, when and how often, and how that is recorded."""
 
-from __future__ import annotations
-
 import itertools
 import math
 

@@ -1,7 +1,5 @@
 """The medium agrees with ns-3."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.medium.ns3_reference import ROWS, flood, pairs

@@ -1,7 +1,5 @@
 """Carrier sense, interference and rate adaptation under `log_distance`."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

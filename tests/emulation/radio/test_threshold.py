@@ -1,7 +1,5 @@
 """Deferral, EIFS, collisions and capture with a carrier-sense range, by the rules of ns-2."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.medium.air import Air, line, standing

@@ -1,7 +1,5 @@
 """The load forecast."""
 
-from __future__ import annotations
-
 import os
 
 from roamcast import topologies

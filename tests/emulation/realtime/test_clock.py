@@ -1,7 +1,5 @@
 """The real-time scheduler."""
 
-from __future__ import annotations
-
 import time
 
 from roamcast.emulation.realtime.clock import RealTimeScheduler

@@ -1,7 +1,5 @@
 """Interference with a real-time run is reported, and may invalidate it."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

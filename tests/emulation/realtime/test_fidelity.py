@@ -1,7 +1,5 @@
 """Lateness statistics and the validity verdict."""
 
-from __future__ import annotations
-
 import math
 import os
 

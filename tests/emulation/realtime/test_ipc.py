@@ -1,7 +1,5 @@
 """Channels between the processes of a run."""
 
-from __future__ import annotations
-
 import os
 
 from roamcast.emulation.realtime.ipc import Channel

@@ -1,7 +1,5 @@
 """Entering the hosts of a live run."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """The connectivity self-check."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Nodes that share a process keep their own faults, failures, sockets and files."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """The driver subscribes and publishes at the planned times."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.emulation.scheduler import Clock

@@ -1,7 +1,5 @@
 """For random workloads and faults, the plan and the warnings agree with the records of a simulation."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

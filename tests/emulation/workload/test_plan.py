@@ -1,7 +1,5 @@
 """The events of a whole workload, and their expected number."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Attribute values and payload sizes follow their distributions."""
 
-from __future__ import annotations
-
 import math
 import random
 import statistics

@@ -1,7 +1,5 @@
 """The times of publications and subscriptions, with fixed seeds and within statistical bounds."""
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections import Counter

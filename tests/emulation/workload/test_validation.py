@@ -1,7 +1,5 @@
 """Invalid workloads are refused before a run starts."""
 
-from __future__ import annotations
-
 import pytest
 from pydantic import ValidationError
 

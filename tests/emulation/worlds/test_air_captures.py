@@ -1,7 +1,5 @@
 """802.11 captures of real radios, checked against the kernel, the medium, the records and the radio model."""
 
-from __future__ import annotations
-
 import json
 import math
 import subprocess

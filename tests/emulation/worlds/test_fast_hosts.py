@@ -1,7 +1,5 @@
 """Among fast hosts, the default node broadcasts and delivers alike in the simulator and on real sockets."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run

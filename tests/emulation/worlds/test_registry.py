@@ -1,7 +1,5 @@
 """The registry of worlds is complete, and loads each world lazily."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from typing import get_args

@@ -1,7 +1,5 @@
 """Selecting figures, and the runs that they need."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Verdicts, tables and summaries of stored results."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

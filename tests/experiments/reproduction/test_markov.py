@@ -1,7 +1,5 @@
 """Every equation of jaeger-self-managing-thesis, section 3.5, against a solved chain and an enumeration of states."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """Measured blocks of the documentation, and their provenance."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Writing the results into the documentation."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

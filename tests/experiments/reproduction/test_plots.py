@@ -1,7 +1,5 @@
 """The content, layout and files of figures."""
 
-from __future__ import annotations
-
 import pytest
 from matplotlib.image import imread
 

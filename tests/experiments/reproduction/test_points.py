@@ -1,7 +1,5 @@
 """Means and confidence intervals."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

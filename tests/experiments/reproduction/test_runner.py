@@ -1,7 +1,5 @@
 """Running an evaluation: resuming, corrupt results, failed runs and the output folder."""
 
-from __future__ import annotations
-
 import csv
 import fcntl
 import hashlib

@@ -1,7 +1,5 @@
 """Samples and curves of settings."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 
 from roamcast.experiments.reproduction.points import mean

@@ -1,7 +1,5 @@
 """The selection of a backend."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.experiments.reproduction import simulators

@@ -1,7 +1,5 @@
 """The rule by which claims are judged."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Sweeps in the emulated worlds: scheduling, prerequisites, invalid runs and killed sweeps."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

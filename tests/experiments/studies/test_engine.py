@@ -1,7 +1,5 @@
 """Parallel runs: crashed workers, timeouts and cleanup."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

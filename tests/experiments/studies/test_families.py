@@ -1,7 +1,5 @@
 """A sweep over families of traces and traffic files, from the files to the tables, the report and `serve`."""
 
-from __future__ import annotations
-
 import threading
 import urllib.request
 

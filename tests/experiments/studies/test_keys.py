@@ -1,7 +1,5 @@
 """A study's dotted keys, and the cache keys of its runs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

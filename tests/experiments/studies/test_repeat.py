@@ -1,7 +1,5 @@
 """`roamcast explain` on a study that kept no records."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """`roamcast run --seeds`."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """The values of the settings of sweeps, and the warnings about them."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """`reproduce` and `sweep` in a folder that somebody else has prepared."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

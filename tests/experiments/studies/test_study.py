@@ -1,7 +1,5 @@
 """Sweeps: the table, reuse of results, failures and the stopping rule."""
 
-from __future__ import annotations
-
 import json
 import signal
 import time

@@ -1,7 +1,5 @@
 """Alignment of clocks with arbitrary offsets and drift."""
 
-from __future__ import annotations
-
 import math
 import random
 import re

@@ -1,7 +1,5 @@
 """With replayed or predicted datagrams, clocks stay accurate or their error bounds widen."""
 
-from __future__ import annotations
-
 import math
 import random
 

@@ -1,7 +1,5 @@
 """Collecting walks with known true times, in which clocks drift and hosts are suspended."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 

@@ -3,8 +3,6 @@
 Device 0 has a cable, and devices 1 and 2 have only Wi-Fi. test_wifi_tutorial.py judges the observations.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ The devices have systemd and NetworkManager. Device 0 has a cable for SSH, and d
 test_behind_a_radio.py judges the observations.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -3,8 +3,6 @@
 The argument is a folder with `wheelhouse/`, which gets the runs. tests/system/test_stock_kernel.py judges them.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

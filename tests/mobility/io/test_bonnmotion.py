@@ -1,7 +1,5 @@
 """BonnMotion's .movements and .params files, including the DisasterArea dialect."""
 
-from __future__ import annotations
-
 import gzip
 
 import numpy as np

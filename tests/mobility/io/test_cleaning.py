@@ -1,7 +1,5 @@
 """Defaults and options for late starts, gaps, teleports and unplaced hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

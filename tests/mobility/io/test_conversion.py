@@ -1,7 +1,5 @@
 """Writing traces: exact round trips, stated losses, and protection of existing files."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

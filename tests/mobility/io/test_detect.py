@@ -1,7 +1,5 @@
 """Recognizing formats, and naming the files that only resemble a trace."""
 
-from __future__ import annotations
-
 import re
 
 import numpy as np

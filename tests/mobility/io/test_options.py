@@ -1,7 +1,5 @@
 """Reader options as keywords and as flags."""
 
-from __future__ import annotations
-
 import argparse
 
 import pytest

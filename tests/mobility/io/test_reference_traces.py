@@ -1,7 +1,5 @@
 """Every BonnMotion and ns-2 file in tests/data, against expected values computed by other programs."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -3,8 +3,6 @@
 A real file is checked against its facts once its entry in expected.json has "read_as": its format and options.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import lzma

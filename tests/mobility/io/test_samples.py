@@ -1,7 +1,5 @@
 """Cleaning single records: order, duplicates, null fixes, spikes and missing heights."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

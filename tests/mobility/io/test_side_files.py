@@ -1,7 +1,5 @@
 """Finding the .params and activity files that belong to a trace."""
 
-from __future__ import annotations
-
 import gzip
 
 import pytest

@@ -1,7 +1,5 @@
 """Compression, encodings, size limits and atomic writing of trace files."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

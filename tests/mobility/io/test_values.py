@@ -1,7 +1,5 @@
 """Timestamps in traces."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.mobility import TraceError

@@ -1,7 +1,5 @@
 """The streaming XML parser."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.mobility import TraceError

@@ -3,8 +3,6 @@
 Seeds are fixed. Each statistical comparison must also reject a plausible wrong answer, which shows that it can fail.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Random waypoint: stationarity of the steady-state start, decay of the classic start, and random streams."""
 
-from __future__ import annotations
-
 import math
 import random
 

@@ -1,7 +1,5 @@
 """The loss along straight lines, by hand and by brute force."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import shapely

@@ -1,7 +1,5 @@
 """Reading obstacles from GeoJSON and OSM XML."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

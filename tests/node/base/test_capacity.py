@@ -1,7 +1,5 @@
 """A broker that has reached its capacity limits fits a 512 MB Raspberry Pi."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

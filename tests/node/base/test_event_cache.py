@@ -1,7 +1,5 @@
 """The event store. See also recovery/test_cache.py."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

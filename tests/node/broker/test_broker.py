@@ -1,7 +1,5 @@
 """Complete nodes on a small simulated radio: tree formation, subscriptions, delivery and recovery from faults."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """Every accepted combination of routing choices delivers on a changing tree, and survives a hostile neighbor."""
 
-from __future__ import annotations
-
 import cProfile
 import random
 from dataclasses import asdict

@@ -3,8 +3,6 @@
 In each case, `# !` marks the line that the error must name.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Tree neighbors with different routing settings both report the difference, once."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from itertools import combinations, permutations
 

@@ -3,8 +3,6 @@
 Roaming over real sockets is tested in tests/emulation/worlds/netns/test_roaming.py.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,14 +1,11 @@
 """A real program's `RoamingClient` is plugged from one daemon's network into another's."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from roamcast.emulation.linux import kernel
 from roamcast.node.client import Client
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
@@ -24,7 +21,7 @@ def open_client(namespace: str) -> RoamingClient:
 
     def enter_and_open() -> RoamingClient:
         descriptor = os.open(f"/run/netns/{namespace}", os.O_RDONLY)
-        kernel.setns(descriptor, kernel.CLONE_NEWNET)
+        os.setns(descriptor, os.CLONE_NEWNET)
         os.close(descriptor)
         return RoamingClient("radio", id=70, config=NodeConfig(hello_interval=HELLO_INTERVAL, secret=SECRET))
 

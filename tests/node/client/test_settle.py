@@ -1,7 +1,5 @@
 """`Client.settle` between real nodes in namespaces."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

@@ -1,7 +1,5 @@
 """Covering is exact for single constraints and sound for filters; a merger matches exactly the union."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

@@ -1,7 +1,5 @@
 """Filters in other languages are rejected with a valid translation or an explanation."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

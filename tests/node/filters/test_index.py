@@ -1,7 +1,5 @@
 """The index agrees with a linear search after any additions and removals."""
 
-from __future__ import annotations
-
 import math
 import random
 

@@ -1,7 +1,5 @@
 """The filter language: matching, the canonical form, parsing and its errors, and the wire format."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 

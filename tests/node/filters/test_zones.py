@@ -1,7 +1,5 @@
 """Zone sizes, checked by counting the points of a grid."""
 
-from __future__ import annotations
-
 import itertools
 import random
 

@@ -4,8 +4,6 @@ The namespaces need root; without it only the parts that need no network are tes
 the namespaces, and they are taken down at the end.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """The clock and the operator warnings of a real host."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import time

@@ -1,7 +1,5 @@
 """Real nodes with changing interfaces, duplicate ids and IPv6, and their command line."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

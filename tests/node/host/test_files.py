@@ -1,7 +1,5 @@
 """The state file, and the protection of unrelated files."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

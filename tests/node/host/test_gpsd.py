@@ -1,7 +1,5 @@
 """Positions from gpsd, and their settings."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

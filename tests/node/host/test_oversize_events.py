@@ -1,7 +1,5 @@
 """An event that is too large to send is refused, or the node warns that it was dropped."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

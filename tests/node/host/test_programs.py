@@ -1,7 +1,5 @@
 """Local programs at a real node on the loopback interface: concurrency, limits and durability."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """The reactor: ordering, fairness, and groups that pause and fail independently."""
 
-from __future__ import annotations
-
 import socket
 from functools import partial
 from time import monotonic

@@ -1,7 +1,5 @@
 """A real node refuses each mistake, and goes on. tests/cli/compiler repeats this on a build, which enforces types."""
 
-from __future__ import annotations
-
 import json
 import math
 import socket

@@ -1,7 +1,5 @@
 """Reading node.toml."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from pathlib import Path
 

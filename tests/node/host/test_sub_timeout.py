@@ -1,7 +1,5 @@
 """`roamcast sub -W` on a real node: each event that arrives before the timeout is printed or counted."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 

@@ -1,7 +1,5 @@
 """The unit that `roamcast node --unit` prints."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The congestion monitor, the window and the pacer."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """Links over which only broadcasts arrive."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """The group key's handshakes leave a slow channel usable."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

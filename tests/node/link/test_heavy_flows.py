@@ -1,7 +1,5 @@
 """The throughput of heavy flows and the delay of small events beside them, in whole simulations."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

@@ -1,7 +1,5 @@
 """A node whose clock is slowed for a slow radio."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 
 import pytest

@@ -1,7 +1,5 @@
 """The counts in `traffic` records."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

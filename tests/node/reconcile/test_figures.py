@@ -3,8 +3,6 @@
 Unlike the table oracle (test_oracle.py), this detects messages that are redundant, early or out of order.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 

@@ -1,7 +1,5 @@
 """Tests of the table oracle: it must detect each protocol with one operation replaced by a faulty one."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 

@@ -1,7 +1,5 @@
 """The table oracle: after any history, with any delays, each table equals the one computed from scratch."""
 
-from __future__ import annotations
-
 import ast
 import copy
 import random

@@ -1,7 +1,5 @@
 """Reconfiguration path: the messages of figure 6, the race of section IV-C.2, refusals and broken paths."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """reconcile = "none": the tables follow the tree only at a periodic refresh."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

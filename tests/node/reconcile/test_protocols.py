@@ -1,7 +1,5 @@
 """Timed, notified and informed reconciliation, step by step on the paper's examples."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Reconciliation with the MAODV tree over a lossy radio, without table digests."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

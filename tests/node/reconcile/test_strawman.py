@@ -1,7 +1,5 @@
 """The two operations of the strawman."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman

@@ -1,7 +1,5 @@
 """Backfill: events published while the tree was broken arrive over the new link. See also test_transient.py."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """By default, hosts that were disconnected for a minute receive the events that they missed."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Overheard events, which are addressed to other nodes."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """Partitions, retained events and large payloads, in whole simulations."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

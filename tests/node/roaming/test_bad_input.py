@@ -1,7 +1,5 @@
 """Brokers refuse, bound and count invalid roaming messages."""
 
-from __future__ import annotations
-
 from random import Random
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """A device's choice of a broker."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF, Dwell

@@ -1,7 +1,5 @@
 """A device with more filters than its channel or broker can hold."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.node.support.roaming_world import APP, World

@@ -1,7 +1,5 @@
 """Handoffs in a simulated network: announced, unannounced, across partitions and after restarts."""
 
-from __future__ import annotations
-
 from random import Random
 from types import SimpleNamespace
 

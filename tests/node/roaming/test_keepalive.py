@@ -1,7 +1,5 @@
 """The keepalive between a device and its broker."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES

@@ -10,8 +10,6 @@ restarts, and link failures. The network is then reconnected and left to settle,
                 in FIFO order per publisher, both from and to the device
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Unit tests of sessions and their buffers, at brokers and devices."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.reliable.segment import QueuedMessage

@@ -1,7 +1,5 @@
 """A device finds its next broker without waiting for beacons, and a crowd of devices causes no storm."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

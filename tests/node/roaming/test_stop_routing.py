@@ -1,7 +1,5 @@
 """STOP follows the tree path to the previous broker, and is flooded if that path is unknown or broken."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """Advertisements: where subscriptions go, a new publisher's first events, repair by the digest, and bad input."""
 
-from __future__ import annotations
-
 import json
 import random
 from functools import partial

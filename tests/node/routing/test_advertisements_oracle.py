@@ -1,7 +1,5 @@
 """After any history with advertisements, both tables equal those computed from scratch, and no event is lost."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """The duplicate filter: sliding windows, eviction, and recovery from forged sequence numbers."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Filter hashes: partial collisions and sets with equal XOR lose no events, and long lists of hashes are split."""
 
-from __future__ import annotations
-
 from hashlib import blake2s
 
 import pytest

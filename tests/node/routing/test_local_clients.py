@@ -1,7 +1,5 @@
 """Requests of local clients: validation, delivery and records."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

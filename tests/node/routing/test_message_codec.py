@@ -1,7 +1,5 @@
 """Messages that a strategy declares as named tuples."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cbor2

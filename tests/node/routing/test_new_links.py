@@ -1,7 +1,5 @@
 """Held and assumed filters and backfill requests on new links: cases that random histories rarely reach."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

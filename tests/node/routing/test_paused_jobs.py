@@ -3,8 +3,6 @@
 Digests cannot repair these faults, because both ends agree. Tiny budgets and limits make jobs pause at every step.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import defaultdict

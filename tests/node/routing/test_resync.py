@@ -1,7 +1,5 @@
 """Digests detect tables that disagree, and snapshots repair them."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

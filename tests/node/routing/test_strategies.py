@@ -1,7 +1,5 @@
 """The other routing strategies: hierarchical, event forwarding, and flooding without a tree."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

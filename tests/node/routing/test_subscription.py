@@ -1,7 +1,5 @@
 """Subscription forwarding: figure 2's messages, covering, events and a full table."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The subscription table's digests, and batches of filters."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

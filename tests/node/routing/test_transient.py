@@ -5,8 +5,6 @@ subscriptions have arrived. Routes are read from the tables, so checking changes
 must arrive by backfill, but not at later subscribers. The last tests check that the oracle detects injected bugs.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.broker.core import RECONCILERS

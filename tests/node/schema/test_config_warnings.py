@@ -1,7 +1,5 @@
 """Warnings about a node's configuration are accurate, and the same in a scenario and in the field."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import asdict
 

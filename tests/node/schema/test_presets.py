@@ -1,7 +1,5 @@
 """node.preset changes defaults in the same way wherever a node is configured."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from pathlib import Path
 

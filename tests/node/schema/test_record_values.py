@@ -1,7 +1,5 @@
 """The enumerations of record fields are complete."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A setting that another one switches off is inactive, and is reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.experiments.studies.study import side_effects

@@ -1,7 +1,5 @@
 """The schema files are valid, their notation is parsed as documented, and errors in them are reported."""
 
-from __future__ import annotations
-
 import copy
 
 import pytest

@@ -7,8 +7,6 @@ Forged headers soon cut a host off, after which little input reaches the protoco
 spends most of a round as a compromised host, with the right address, epoch and packet counter.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict, deque
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A simulated network under observation, and an attacker who can reach every host."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter, deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 `run_trial` starts this module as a program, because a chain forks and the test process has threads.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

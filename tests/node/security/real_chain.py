@@ -5,8 +5,6 @@ network namespace with the bridge, so give each chain a process of its own. The 
 their processes. Nodes are forks that run `roamcast node`, which saves a second of imports each.
 """
 
-from __future__ import annotations
-
 import contextlib
 import heapq
 import itertools
@@ -131,7 +129,7 @@ class Chain:
                 "link set radio up",
             )
         finally:
-            kernel.setns(self._bridge_namespace, kernel.CLONE_NEWNET)
+            os.setns(self._bridge_namespace, os.CLONE_NEWNET)
         _ip(
             f"link set port{host} master air",
             f"link set port{host} type bridge_slave learning off isolated {'off' if host == MIDDLE else 'on'}",
@@ -140,11 +138,11 @@ class Chain:
 
     def flush_arp_cache(self, host: int) -> None:
         """Remove the other nodes from the host's ARP table."""
-        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+        os.setns(self._namespaces[host], os.CLONE_NEWNET)
         try:
             _ip(*(f"neigh flush to {address(other)} dev radio" for other in NODES))
         finally:
-            kernel.setns(self._bridge_namespace, kernel.CLONE_NEWNET)
+            os.setns(self._bridge_namespace, os.CLONE_NEWNET)
 
     def spawn(self, host: int, program: Callable[[], object]) -> None:
         """Run the program on this host, creating the host if necessary."""
@@ -153,7 +151,7 @@ class Chain:
 
         def there() -> None:
             start_session()
-            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+            os.setns(self._namespaces[host], os.CLONE_NEWNET)
             sys.stderr = (self.folder / f"{host}.stderr").open("a", buffering=1)
             program()
 

@@ -1,7 +1,5 @@
 """Brokers on a radio, each with one client. Their clocks are an hour apart."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The base of the test worlds that run in virtual time, on the simulator's scheduler."""
 
-from __future__ import annotations
-
 import math
 
 from roamcast.emulation.scheduler import Clock

@@ -1,7 +1,5 @@
 """Hypothesis strategies for events and filters over few names and values, so that they often match."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from roamcast.node.filters import Constraint, Filter

@@ -1,7 +1,5 @@
 """An attacker without a key, in range of one broker, that fakes neighbors and their tree links."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import count
 

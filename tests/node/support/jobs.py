@@ -1,7 +1,5 @@
 """Runs the node's incremental jobs (node/util/workqueue.py) to completion."""
 
-from __future__ import annotations
-
 from roamcast.node.filters.zones import measure_overlap
 
 

@@ -1,7 +1,5 @@
 """A node without neighbors, for tests that drive one component by hand."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.strategies.mesh.event import Event

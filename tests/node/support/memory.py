@@ -3,8 +3,6 @@
 Tracing allocations instead would slow the code down three to five times.
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import os

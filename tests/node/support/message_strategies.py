@@ -1,7 +1,5 @@
 """Hypothesis strategies for messages, from the schema: whatever messages.toml has gets tested."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Loads plug-ins into the running process, for tests of whole brokers."""
 
-from __future__ import annotations
-
 import os
 from contextlib import contextmanager
 from unittest.mock import patch

@@ -4,8 +4,6 @@ Much simpler than the emulation's medium, so that a failing test of the node poi
 datagram takes 1 to 3 ms, is lost with a fixed probability, and frames never queue or collide.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """One broker's sessions, or one device, whose peers are played by the test. Times are in seconds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import count
 from types import SimpleNamespace

@@ -3,8 +3,6 @@
 Every frame takes `delay` seconds, so that messages can cross.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from itertools import combinations

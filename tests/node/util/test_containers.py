@@ -1,7 +1,5 @@
 """Bounded containers, compared with simple models."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

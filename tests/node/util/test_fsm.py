@@ -1,7 +1,5 @@
 """The transition tables of all state machines in the node."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 

@@ -1,7 +1,5 @@
 """Token buckets, message classes and the `limit_reached` record."""
 
-from __future__ import annotations
-
 from roamcast.node.util.ratelimit import LOG_INTERVAL, MAX_TRACKED, Limit, Rate, RateLimiter, TokenBucket
 
 

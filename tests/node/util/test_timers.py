@@ -1,7 +1,5 @@
 """Periodic actions do not drift when timers fire late."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The work queue, and the largest documented workload on brokers that need time to compute."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections import defaultdict, deque

@@ -1,7 +1,5 @@
 """The codec agrees with cbor2, and its caches give the same results as encoding and decoding."""
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 import cbor2

@@ -1,7 +1,5 @@
 """Round trips of messages and datagrams, and the errors of encoding and decoding."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 import re

@@ -1,7 +1,5 @@
 """Encrypted datagrams."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Every type of message inside every envelope, and inside two. Random messages seldom hit one of these pairs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Helpers for tagged and untagged events."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """Hostile datagrams: decode raises Malformed, or gives messages that encode to the same bytes."""
 
-from __future__ import annotations
-
 import gc
 import random
 import struct

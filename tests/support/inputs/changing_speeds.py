@@ -1,7 +1,5 @@
 """Scenarios in which a tree works only for part of the time, or in part of the area."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable
@@ -21,7 +19,7 @@ SIDE = 600  # m, of the square in which hosts move
 MOVING_HOSTS = 30
 STILL_COLUMNS = 10  # of two hosts each, 110 m apart
 
-Waypoints = list[tuple[float, float, float]]  # s, m, m
+type Waypoints = list[tuple[float, float, float]]  # s, m, m
 
 
 def random_waypoint(rng: random.Random, duration: int, speeds: Callable[[int], tuple[float, float]]) -> Waypoints:

@@ -1,7 +1,5 @@
 """Synthetic clock observations with known true times."""
 
-from __future__ import annotations
-
 import math
 import random
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Access to the optional corpus of other projects' files (see tests/data/README.md)."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

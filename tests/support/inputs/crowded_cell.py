@@ -1,7 +1,5 @@
 """A cell in `sim` whose hosts all hear each other, start together, and then lose their leader."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from roamcast import topologies

@@ -5,8 +5,6 @@ load is one that unicasts along shortest paths can carry. A change to the order 
 scenario. To get one as a file: python -m tests.support.inputs.drawn_scenarios 729 > drawn.toml
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random
@@ -17,7 +15,7 @@ import tomli_w
 
 from roamcast.experiments.studies.backends import tables_of
 
-Keys = dict[str, Any]  # a scenario or a part of it, by dotted keys
+type Keys = dict[str, Any]  # a scenario or a part of it, by dotted keys
 
 
 class Radio(NamedTuple):

@@ -6,8 +6,6 @@ whether the jam has cleared. A change to the order of the random draws changes e
 python -m tests.support.inputs.drawn_shared_state 625 > drawn.toml
 """
 
-from __future__ import annotations
-
 import random
 import sys
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Builders for the record logs of field nodes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Ethernet frames built with scapy."""
 
-from __future__ import annotations
-
 from scapy.all import IP, UDP, Ether, Raw
 
 from roamcast.node import wire

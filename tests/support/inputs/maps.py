@@ -1,7 +1,5 @@
 """Builders of small GeoJSON and OSM maps around latitude 0, longitude 0."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Scenarios that are loaded from files."""
 
-from __future__ import annotations
-
 from roamcast import topologies
 
 

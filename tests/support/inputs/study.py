@@ -1,7 +1,5 @@
 """A small study for the tests of sweeps."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import patch
 

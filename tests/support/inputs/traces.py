@@ -1,7 +1,5 @@
 """Helpers for tests of the trace readers: small files, the samples in tests/data, and their known facts."""
 
-from __future__ import annotations
-
 import json
 from functools import cache, reduce
 from operator import xor

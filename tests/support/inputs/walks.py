@@ -1,7 +1,5 @@
 """Simulated walks: the logs that field nodes would have written, from a run whose true contacts are known."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace

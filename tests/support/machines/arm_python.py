@@ -6,8 +6,6 @@ To run any of the node's tests there:
     FOLDER/python-test -m pytest tests/node/recovery/durable
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -4,8 +4,6 @@ The roots use this machine's Debian mirror, package index, proxies and CA certif
 namespaces, so the process that deletes a root never sees one.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

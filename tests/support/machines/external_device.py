@@ -1,7 +1,5 @@
 """An external device for emulated runs: a node in its own namespace, attached by a veth pair."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import fcntl
@@ -15,7 +13,6 @@ import time
 from pathlib import Path
 
 from roamcast.emulation import addresses
-from roamcast.emulation.linux import kernel
 from tests.node.support.host import field_hosts
 from tests.support import runs
 
@@ -65,7 +62,7 @@ def inside(space: str, job) -> int:
 
 def _enter(space: str) -> None:
     descriptor = os.open(f"/run/netns/{space}", os.O_RDONLY)
-    kernel.setns(descriptor, kernel.CLONE_NEWNET)
+    os.setns(descriptor, os.CLONE_NEWNET)
     os.close(descriptor)
 
 

@@ -1,7 +1,5 @@
 """The containers of testbed.py as real devices in an emulated run, which runs in the laptop's namespace."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

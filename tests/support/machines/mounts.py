@@ -4,8 +4,6 @@ The mounts are invisible to other processes and vanish on exit. For root, this a
 a mount point. Other users need user namespaces, and appear as root inside.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path
@@ -38,7 +36,7 @@ def _enter() -> None:
     user = os.geteuid()
     group = os.getegid()
     if user != 0:
-        kernel.unshare(kernel.CLONE_NEWUSER)
+        os.unshare(os.CLONE_NEWUSER)
         for name, text in (("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1")):
             Path("/proc/self", name).write_text(text)
     kernel.make_mounts()

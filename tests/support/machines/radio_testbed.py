@@ -3,8 +3,6 @@
 This runs only in the guest. The packages are unpacked, never installed, so they cannot touch this machine's network.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import struct

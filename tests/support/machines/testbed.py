@@ -250,7 +250,7 @@ class Bed(ExitStack):
     def _wire(self, device: Device) -> None:
         def open_tap() -> int:
             with open(f"/run/netns/{device.namespace}") as namespace:
-                kernel.setns(namespace.fileno(), kernel.CLONE_NEWNET)
+                os.setns(namespace.fileno(), os.CLONE_NEWNET)
             return kernel.open_tap("wlan0", 50)
 
         n = device.number

@@ -1,7 +1,5 @@
 """Reads the Vagrantfile."""
 
-from __future__ import annotations
-
 import re
 
 from tests.support.checkout import ROOT

@@ -7,8 +7,6 @@ QEMU's clock counts instructions, so real-time runs are valid without KVM. To lo
 The disk in FOLDER is made on first use, and every boot starts from it afresh, with the current checkout.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import re

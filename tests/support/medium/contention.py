@@ -4,8 +4,6 @@ The slot-level model shares no code with the medium. It follows clause 10.3.4.3 
 17. Like the medium, it lets a collision take as long as a success; the standard's EIFS is about as long.
 """
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Small 802.11a experiments on our medium, with the results of ns-3.37. docs/results/validation.md has the set-up."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The default node leaves the tree by itself, in simulated scenarios."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.strategies.adaptive.mode import MAX_EVIDENCE

@@ -1,7 +1,5 @@
 """Scenarios with `node.advertisements = "on"`: what the workload advertises, whole runs, and their analysis."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """The default node on busy, lossy and slow radios. tests/baseline checks its delivery and latency there."""
 
-from __future__ import annotations
-
 from statistics import fmean
 
 import pytest

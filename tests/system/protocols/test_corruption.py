@@ -1,7 +1,5 @@
 """Corruption from the scenario file to the verdict, in the simulator and in namespaces."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """What the captures of an encrypted run reveal with and without the key."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The fixed tree in scenarios."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

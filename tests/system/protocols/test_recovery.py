@@ -1,7 +1,5 @@
 """Recovery across a partition in `sim`: missed events are fetched from caches."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.runs import LIBRARY, of_kind, run

@@ -1,7 +1,5 @@
 """Tree repair time, measured from the world's `radio_down` record. Virtual time makes it machine-independent."""
 
-from __future__ import annotations
-
 import statistics
 
 import pytest

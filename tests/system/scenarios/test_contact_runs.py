@@ -1,7 +1,5 @@
 """Runs over contact traces have the same links as the original movement, and no invented positions."""
 
-from __future__ import annotations
-
 import io
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A walk from the GPS logs of two phones, with their ordinary flaws."""
 
-from __future__ import annotations
-
 import json
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """Events and subscriptions that coincide with a start, a stop, a freeze or each other: runs do what `check` says."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

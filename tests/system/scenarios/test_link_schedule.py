@@ -1,7 +1,5 @@
 """In the simulator, hosts are up and links exist exactly when the trace and the faults say so."""
 
-from __future__ import annotations
-
 import random
 from itertools import combinations, pairwise
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Healthy scenarios cause no warning, before or after the run."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.io.run import read

@@ -1,7 +1,5 @@
 """Obstacles from the scenario to the medium, the records and the map."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

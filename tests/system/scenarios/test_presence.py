@@ -1,7 +1,5 @@
 """Hosts that are absent in the movement are down, in the simulator, in namespaces and in the analysis."""
 
-from __future__ import annotations
-
 import math
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The effect of a scenario's radio keys in the simulator."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -3,8 +3,6 @@
 The default tier takes small files of a few formats, and the extended tier takes all files.
 """
 
-from __future__ import annotations
-
 import io
 import json
 from contextlib import redirect_stdout

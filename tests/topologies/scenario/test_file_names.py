@@ -1,7 +1,5 @@
 """Families of input files, and the names of files as their author wrote them."""
 
-from __future__ import annotations
-
 import math
 import tomllib
 

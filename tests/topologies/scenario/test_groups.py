@@ -1,7 +1,5 @@
 """Fixed hosts, groups with their own mobility model, and range or power per host."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """References to hosts by name and by id, and ambiguous numbers."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

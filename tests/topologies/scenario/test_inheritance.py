@@ -1,7 +1,5 @@
 """Scenarios with a base: precedence, relative paths and errors."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Dotted keys and their values on the command line."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.cli.arguments import assignments

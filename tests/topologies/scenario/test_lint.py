@@ -1,7 +1,5 @@
 """Warnings about scenarios: their causes, how to silence them, and their appearance in manifest and analysis."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 

@@ -1,7 +1,5 @@
 """Malformed, huge and special files raise ScenarioError, within bounded time and memory."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import random

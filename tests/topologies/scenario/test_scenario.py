@@ -1,7 +1,5 @@
 """Loading scenarios: defaults, overrides, round trips, and movement from a model or a trace."""
 
-from __future__ import annotations
-
 import tomllib
 
 import numpy as np

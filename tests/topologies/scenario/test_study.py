@@ -1,7 +1,5 @@
 """Study files: their settings, and the errors that are reported before any run starts."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

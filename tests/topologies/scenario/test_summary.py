@@ -1,7 +1,5 @@
 """The lines of `roamcast check` on what a run approximates or leaves out."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.topologies.scenario.schema.worlds import MAX_LOSS_RATES

@@ -1,7 +1,5 @@
 """An invalid scenario is refused with file, key, the value found and a hint."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

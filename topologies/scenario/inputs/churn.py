@@ -3,8 +3,6 @@
 A host runs only while the movement has it present and the faults have it up. All worlds follow this schedule.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -15,7 +13,7 @@ from roamcast.topologies.scenario.schema.faults import AnyFault, HostFault, Link
 MIN_UPTIME = 1e-5  # s: records cannot tell a start from a stop that follows sooner
 _DEPARTURE, _FAULT, _ARRIVAL = range(3)  # the order within one instant, so that no host starts only to stop at once
 
-Spans = dict[int, list[tuple[float, float]]]  # by host: half-open intervals (s)
+type Spans = dict[int, list[tuple[float, float]]]  # by host: half-open intervals (s)
 
 
 class Schedule(NamedTuple):

@@ -5,8 +5,6 @@ Unstructured P2P Networks" (ICNP 2006). In the steady state, a host is up with p
 uptime / (uptime + downtime), and the rest of its current period has the density (1 - F(x)) / mean.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from random import Random

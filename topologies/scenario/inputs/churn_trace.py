@@ -1,7 +1,5 @@
 """The faults of [churn] from a measured availability trace, which `mobility.io.tables.availability` reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from pathlib import Path
@@ -58,7 +56,7 @@ def read(churn: Churn, naming: Naming, hosts: Sequence[int], movement: tuple[flo
     path = Path(churn.trace)
     try:
         stamp = path.stat().st_mtime_ns
-    except (OSError, ValueError):  # the reader reports it
+    except OSError, ValueError:  # the reader reports it
         stamp = 0
     trace = _read_cached(path, churn.for_table(), stamp)
     start = churn.start + (trace.first if trace.is_dated and churn.start < MIN_UNIX_TIME else 0.0)

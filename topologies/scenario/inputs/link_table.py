@@ -1,7 +1,5 @@
 """The link table that radio.links gives as a file or as a list."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from functools import lru_cache

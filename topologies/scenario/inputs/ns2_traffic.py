@@ -14,8 +14,6 @@ The meaning and the defaults are those of ns-2.35 (tools/cbr_traffic.cc and tcl/
 CBR are skipped. In particular, FTP has no rate of its own, but the one that TCP's congestion control finds.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The message files of The ONE simulator, as its StandardEventsReader defines them: `TIME C ID FROM TO SIZE`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Turns the outages of a share or a group into faults of single hosts. The root is only known during a run."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -12,8 +12,6 @@ A file named *.jsonl has a JSON object per line instead, with the keys of `_Json
 The ONE's message files are recognized by their content.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -43,8 +41,8 @@ _TRUTH = {"true": True, "false": False}
 _MAX_DIGITS = 400  # longer numbers are infinite, and int() refuses some
 _EXAMPLE = "time,host,kind,value"
 
-Value = str | int | float | bool
-Attributes = Mapping[str, Value]
+type Value = str | int | float | bool
+type Attributes = Mapping[str, Value]
 
 
 class Publication(NamedTuple):

@@ -3,8 +3,6 @@
 Warnings that need the node's code are in `emulation.workload.lint`. `emulation.runner.warnings` returns both sets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Warnings about faults that have no effect, or whose effect cannot be measured."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Warnings about the movement of the hosts, including those of its trace or model."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Warnings about the tables [run] and [node]."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast.diagnostics import Diagnostic

@@ -1,7 +1,5 @@
 """Warnings that follow from the tables of the workload, without drawing its events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast.diagnostics import Diagnostic

@@ -1,7 +1,5 @@
 """BonnMotion's parameter names as aliases in [mobility], such as `minspeed` and `maxspeed` for `speed`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The base class and the common types of a scenario's tables."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import date
 from typing import Annotated, Any

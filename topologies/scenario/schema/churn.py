@@ -1,7 +1,5 @@
 """[churn]: hosts that go down and return at random, or as in a measured trace."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field

@@ -4,8 +4,6 @@ A distribution is a table with one key that names it, such as `{ normal = [20, 3
 hint if the parameters are invalid, and "" otherwise. The samplers are in `emulation.workload.sampling`.
 """
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 from itertools import accumulate

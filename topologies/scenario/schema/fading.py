@@ -1,7 +1,5 @@
 """The distributions of fast fading: the gain (dB) over the mean power that each frame draws at each receiver."""
 
-from __future__ import annotations
-
 import math
 from statistics import NormalDist
 

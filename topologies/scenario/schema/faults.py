@@ -1,7 +1,5 @@
 """[[faults]]: hosts that stop, crash and return, links that are cut and restored, and corrupted routing state."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import Annotated, Literal

@@ -1,7 +1,5 @@
 """[groups.NAME]: hosts that share a mobility model, or settings of the radio, the battery or the node."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from roamcast.topologies.scenario.schema.base import Hosts, Positive, Section

@@ -1,7 +1,5 @@
 """[middleware]: another publish-subscribe system in place of the nodes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pydantic import Field

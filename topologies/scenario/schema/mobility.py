@@ -1,7 +1,5 @@
 """[mobility]: a model with its parameters, fixed positions, or a trace file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Union

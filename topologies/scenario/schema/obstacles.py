@@ -1,7 +1,5 @@
 """[radio.obstacles]: buildings and terrain that weaken the signal, and whether they fit the movement."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -54,7 +52,7 @@ class Obstacles(Section):
         origin = Origin(*self.origin) if self.origin else origin
         try:
             status = Path(self.file).stat()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             raise TraceError(self.file, None, "no such file; give its path relative to the scenario") from None
         return _read(self, origin, (status.st_mtime_ns, status.st_size))
 

@@ -1,7 +1,5 @@
 """[radio]: how far frames reach and how long they take, for all worlds that model the radio."""
 
-from __future__ import annotations
-
 import math
 from typing import Annotated, Any, Literal, Self
 

@@ -4,8 +4,6 @@ The generator has `kinds` kinds of events, "k00", "k01" and so on. Every host su
 events of a random kind. Explicit subscriptions, events, flows and a log switch the generator off by default.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Annotated, Any, Literal
 

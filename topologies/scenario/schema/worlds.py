@@ -1,7 +1,5 @@
 """[netns], [run.fidelity] and [mininet]: the settings of the real-time worlds."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from pydantic import Field

@@ -1,7 +1,5 @@
 """Checks of [[faults]]."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast.topologies.scenario.errors import Finding

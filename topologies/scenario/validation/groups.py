@@ -1,7 +1,5 @@
 """Checks of [groups.NAME], and of the position and radio keys of [hosts.N]."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from roamcast.mobility import Movement

@@ -1,16 +1,11 @@
 """Checks of [hosts], and of references to hosts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import TypeVar
 
 from roamcast.topologies.scenario.errors import Finding, show
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.run import Hosts, HostSettings
-
-T = TypeVar("T")
 
 
 def check(scenario: Scenario) -> Iterator[Finding]:
@@ -78,7 +73,7 @@ def check_id(key: str, host: int, count: int) -> Iterator[Finding]:
         yield key, f"host {host}", f"expected an id from 0 to {count - 1}"
 
 
-def first_duplicate(values: Sequence[T]) -> T:
+def first_duplicate[T](values: Sequence[T]) -> T:
     """Return the first value that occurs more than once. There must be one."""
     counts = Counter(values)
     return next(value for value in values if counts[value] > 1)

@@ -1,7 +1,5 @@
 """Checks of [mobility] against the hosts, the run's duration and the radio."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

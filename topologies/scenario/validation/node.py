@@ -1,7 +1,5 @@
 """Checks of [node], and of the node settings of single hosts and groups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

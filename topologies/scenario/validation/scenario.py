@@ -1,7 +1,5 @@
 """Runs all checks that involve several keys, and defines those of [run], [radio] and [parts]."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from itertools import islice
 from pathlib import Path

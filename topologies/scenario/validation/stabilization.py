@@ -1,7 +1,5 @@
 """Checks of self-stabilizing routing: its lease and diameter, and the corruptions that test it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

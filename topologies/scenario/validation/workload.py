@@ -1,7 +1,5 @@
 """Checks of [workload]: keys that depend on each other, the hosts involved, and size limits."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any

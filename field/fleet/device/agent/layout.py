@@ -1,7 +1,5 @@
 """The paths of a device's files, and the names of its services."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

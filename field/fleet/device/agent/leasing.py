@@ -1,7 +1,5 @@
 """Lends the device to an emulated run, and connects it to that run's network."""
 
-from __future__ import annotations
-
 import fcntl
 import ipaddress
 import re

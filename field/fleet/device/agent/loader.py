@@ -3,8 +3,6 @@
 The arguments are the device's id and SSH_CONNECTION.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

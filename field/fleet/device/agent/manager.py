@@ -1,7 +1,5 @@
 """The services for commands over the mesh, and the sequence number of those commands."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

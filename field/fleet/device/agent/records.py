@@ -1,7 +1,5 @@
 """The records of runs, as the laptop downloads them."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """Starts the node for a run."""
 
-from __future__ import annotations
-
 import json
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Answers the laptop's requests, one JSON line each."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Starts, stops and inspects services, with systemd or without."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

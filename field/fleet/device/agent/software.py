@@ -1,7 +1,5 @@
 """Installs a release and its configuration."""
 
-from __future__ import annotations
-
 import base64
 import importlib.util
 import io

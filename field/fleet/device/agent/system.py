@@ -1,7 +1,5 @@
 """The device's files and programs, and the node's user."""
 
-from __future__ import annotations
-
 import grp
 import json
 import os

@@ -1,7 +1,5 @@
 """Checks the radio, and starts its service."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

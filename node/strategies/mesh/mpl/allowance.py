@@ -5,8 +5,6 @@ thus take more airtime than the events that they help to repair, and collide wit
 recovery (link/recovery_budget.py), so all neighbors together get that share of the time.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from roamcast.node.base.interfaces import LocalNode

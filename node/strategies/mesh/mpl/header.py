@@ -1,7 +1,5 @@
 """The data that travels with each event of `mpl` and `shortest_path`."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -4,8 +4,6 @@ MPL summarizes this set by ranges of sequence numbers for each publisher. With a
 each, a list of short hashes is smaller.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Sequence

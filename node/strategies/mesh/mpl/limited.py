@@ -7,8 +7,6 @@ recovery (link/recovery_budget.py): occasional events get all their repeats, and
 The first copy may have taken a detour. A later one with fewer hops reaches further, so it is passed on too.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -10,8 +10,6 @@ An event is *missing* from the first summary that lists it until it arrives or h
 later summary can make it missing again. Each request has one recipient, and asks for the newest events first.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -10,8 +10,6 @@ cancels this node's own.
 At high rates of events, the beacons' summaries and the offers after an outage each keep to an allowance (allowance.py).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice

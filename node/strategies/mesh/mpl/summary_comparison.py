@@ -3,8 +3,6 @@
 No client here wants such events. But a host that has just restarted may be the only relay between two partitions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 

@@ -4,8 +4,6 @@ The state is the interval, and the number of consistent transmissions that were 
 between one beacon and the maximum, and has at most one transmission.
 """
 
-from __future__ import annotations
-
 
 class Trickle:
     """Transmits at the end of an interval, unless `redundancy` neighbors have said the same during the interval.

@@ -5,8 +5,6 @@ has shown a lower version. Overheard copies cancel the former once they have rea
 changes. A single copy cancels the latter.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Divides an event's targets among the neighbors, so that targets share a path where that costs little."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The sentences on a study's best settings."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.analysis.comparison.groups import RunGroup

@@ -1,7 +1,5 @@
 """The combined report shows the numbers of the runs' own tables."""
 
-from __future__ import annotations
-
 import html
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The report of a study, and its labels for print."""
 
-from __future__ import annotations
-
 import io
 import json
 import math

@@ -1,7 +1,5 @@
 """The medium logs every transmission attempt and completes every frame once."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 

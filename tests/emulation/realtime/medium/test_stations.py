@@ -1,7 +1,5 @@
 """The table of MAC addresses: planned, changed by hosts, and learned from real devices."""
 
-from __future__ import annotations
-
 from roamcast.emulation.addresses import NOBODY, mac
 from roamcast.emulation.realtime.medium.stations import Stations
 

@@ -6,8 +6,6 @@ process, because starting programs is slow in the guest.
 `python field.py OUT` writes the publications and deliveries of each phase to OUT, as JSON.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -18,7 +16,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from roamcast.cli.main import main as roamcast
-from roamcast.emulation.linux import genetlink, kernel
+from roamcast.emulation.linux import genetlink
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import daemon  # noqa: F401 (imported before the forks)
@@ -53,9 +51,9 @@ def fork(number: int, log: str, *words: str) -> int:
     code = 1
     try:
         space = os.open(f"/run/netns/n{number}", os.O_RDONLY)
-        kernel.setns(space, kernel.CLONE_NEWNET)
+        os.setns(space, os.CLONE_NEWNET)
         if words[0] == "radio":  # iw looks for radios in /sys, which must be this namespace's
-            kernel.unshare(CLONE_NEWNS)
+            os.unshare(CLONE_NEWNS)
             command("mount", "-t", "sysfs", "sys", "/sys")
         out = os.open(FOLDER / log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         os.dup2(out, 1)

@@ -7,8 +7,6 @@ In ad hoc mode, mac80211 drops data frames from unknown stations (ieee80211_802_
 from its first frame, which is therefore lost unless it is a beacon. Such frames are counted separately.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """802.11 frames: hwsim's netlink messages, transmission reports and captures."""
 
-from __future__ import annotations
-
 import struct
 import sys
 

@@ -1,7 +1,5 @@
 """Errors when loading mac80211_hwsim and joining a network."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -3,8 +3,6 @@
 Minutes; run by name: `roamcast test --wifi`.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

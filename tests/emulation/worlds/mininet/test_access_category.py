@@ -1,7 +1,5 @@
 """Under the real wmediumd, unicasts to a departed neighbor do not hold up the other stations."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Topology scripts and attached networks, without radios."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

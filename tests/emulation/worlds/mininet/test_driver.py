@@ -1,7 +1,5 @@
 """The driver's error reports and socket buffers."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import runpy

@@ -1,7 +1,5 @@
 """Computing and verifying the radio links of a user's network."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.emulation.worlds.mininet import wmediumd

@@ -1,7 +1,5 @@
 """Counting and capturing the frames of stations and access points, with TAP devices in place of monitor interfaces."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket
@@ -25,7 +23,7 @@ PATIENCE = 60.0  # s
 
 
 def enter_new_namespace() -> int:
-    kernel.unshare(kernel.CLONE_NEWNET)
+    os.unshare(os.CLONE_NEWNET)
     with suppress(FileNotFoundError), open("/proc/sys/net/ipv6/conf/default/disable_ipv6", "w") as file:
         file.write("1")  # or the kernel would send frames of its own
     return os.open("/proc/self/ns/net", os.O_RDONLY)

@@ -1,7 +1,5 @@
 """The world mininet, with wired stations in place of Mininet-WiFi."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

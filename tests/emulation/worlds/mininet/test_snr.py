@@ -1,7 +1,5 @@
 """A scenario's radio as SNRs and error rates: against the simulator's medium, and in the real wmediumd."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Users' own networks with the real Mininet-WiFi, in the guest kernel: topology scripts, the prompt and `attach`."""
 
-from __future__ import annotations
-
 import math
 import subprocess
 from pathlib import Path

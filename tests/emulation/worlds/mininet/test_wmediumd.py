@@ -1,7 +1,5 @@
 """Positions, range and rates as passed to wmediumd."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

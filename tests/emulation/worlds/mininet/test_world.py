@@ -1,7 +1,5 @@
 """The world mininet with the real Mininet-WiFi. The tests are skipped if it is not installed."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

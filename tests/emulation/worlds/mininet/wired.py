@@ -1,7 +1,5 @@
 """The `roamcast` command with wired_stations.py in place of Mininet-WiFi."""
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 from pathlib import Path

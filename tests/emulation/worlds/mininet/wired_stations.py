@@ -3,8 +3,6 @@
 It speaks the driver's protocol, so the real adapter is tested: namespaces, captures, replay, faults and cleanup.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import json

@@ -1,7 +1,5 @@
 """Programs in a host change its interface during a run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

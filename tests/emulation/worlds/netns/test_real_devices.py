@@ -1,7 +1,5 @@
 """Hardware in the loop. A namespace at the other end of a veth pair plays the real device."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

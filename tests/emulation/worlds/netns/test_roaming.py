@@ -1,7 +1,5 @@
 """Roaming over real UDP sockets in namespaces: one client started by the run, and one in a user's program."""
 
-from __future__ import annotations
-
 import json
 import sys
 

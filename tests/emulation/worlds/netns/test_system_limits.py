@@ -1,7 +1,5 @@
 """The world netns on restricted systems, reproduced with real namespaces and resource limits."""
 
-from __future__ import annotations
-
 import os
 import re
 import resource
@@ -11,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import processes
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS, SHORT, run_command
@@ -35,7 +32,7 @@ def become_unprivileged(limits: dict[str, int]) -> Callable[[], None]:
     def become() -> None:
         user = os.geteuid()
         group = os.getegid()
-        kernel.unshare(kernel.CLONE_NEWUSER)
+        os.unshare(os.CLONE_NEWUSER)
         for name, text in (("setgroups", "deny"), ("uid_map", f"1000 {user} 1"), ("gid_map", f"1000 {group} 1")):
             Path("/proc/self", name).write_text(text)
         for name, most in limits.items():

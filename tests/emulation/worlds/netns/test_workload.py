@@ -1,7 +1,5 @@
 """The workload in namespaces equals that in the simulator: every host has the same draws at the same times."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support import runs

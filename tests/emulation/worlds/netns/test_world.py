@@ -1,7 +1,5 @@
 """Complete runs in the world netns: output, faults, host commands and cleanup."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Simulated hosts that share message objects behave as if each decoded every datagram."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.emulation.worlds.sim.simulation import Simulation

@@ -1,7 +1,5 @@
 """The simulator records each frame that carries an event, whatever message holds the event."""
 
-from __future__ import annotations
-
 from collections import Counter
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Errors and warnings about the simulator's parameters."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.experiments.reproduction import overlay

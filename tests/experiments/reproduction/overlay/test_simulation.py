@@ -1,7 +1,5 @@
 """The papers' simulator: trees, links, schedules, matching and counts."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The paper's literal pseudocode beside the node's routing, and tree generation."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """The claims of all evaluations: their runs, and the checks whose quantity is easy to get wrong."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from pytest import approx

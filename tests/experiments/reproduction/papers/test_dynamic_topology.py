@@ -1,7 +1,5 @@
 """The claims and charts on reconciliation, computed from handmade results."""
 
-from __future__ import annotations
-
 import pytest
 from pytest import approx
 

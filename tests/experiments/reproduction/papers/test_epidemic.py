@@ -1,7 +1,5 @@
 """The quantities, claims and settings of the evaluation of recovery."""
 
-from __future__ import annotations
-
 import pytest
 from pytest import approx
 

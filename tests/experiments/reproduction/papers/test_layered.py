@@ -1,7 +1,5 @@
 """The claims on colored trees, computed from handmade results."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from roamcast.experiments.reproduction.papers.layered import EVALUATION

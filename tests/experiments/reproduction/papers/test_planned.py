@@ -1,7 +1,5 @@
 """The claims and the chart on the planned exchange, computed from handmade results."""
 
-from __future__ import annotations
-
 from pytest import approx
 
 from roamcast.experiments.reproduction.papers.planned import EVALUATION

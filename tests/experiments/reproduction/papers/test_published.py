@@ -1,7 +1,5 @@
 """The evaluations still are those that docs/results describes. After changing one, measure its pages again."""
 
-from __future__ import annotations
-
 import csv
 import re
 from xml.etree import ElementTree

@@ -1,7 +1,5 @@
 """The cost model of the dynamic-topology evaluation."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.experiments.reproduction.papers import reconfiguration_cost as cost

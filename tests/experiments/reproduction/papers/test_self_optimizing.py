@@ -1,7 +1,5 @@
 """The claims and the chart on trees that optimize themselves, computed from handmade results."""
 
-from __future__ import annotations
-
 import pytest
 from pytest import approx
 

@@ -1,7 +1,5 @@
 """The claims and the chart on leases, computed from handmade results."""
 
-from __future__ import annotations
-
 from pytest import approx
 
 from roamcast.experiments.reproduction.markov import CompleteTree

@@ -1,7 +1,5 @@
 """The runs of the planned exchange, and their checks."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.experiments.reproduction import simulators

@@ -1,7 +1,5 @@
 """The thesis's simulation of leases, against its analysis."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The runs of the thesis's section 5.6: cost model, workload, and each shortcut against the full computation."""
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import partial
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Headers, units and declarations in lists of contacts."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

@@ -1,7 +1,5 @@
 """Contact traces: real files against their expected values, and the quirks of each format."""
 
-from __future__ import annotations
-
 import json
 import random
 from pathlib import Path

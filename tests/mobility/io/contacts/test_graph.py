@@ -1,7 +1,5 @@
 """Static topologies as NetJSON and node-link JSON."""
 
-from __future__ import annotations
-
 import json
 import math
 

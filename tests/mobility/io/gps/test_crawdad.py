@@ -1,7 +1,5 @@
 """The Cabspotting and KAIST data sets."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

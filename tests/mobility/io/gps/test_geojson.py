@@ -1,7 +1,5 @@
 """GeoJSON lines and points with times."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """gpsd's JSON reports."""
 
-from __future__ import annotations
-
 import json
 
 from tests.support.inputs.traces import (

@@ -1,7 +1,5 @@
 """GPX files, and through them the rules that turn tracks into hosts."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -1,7 +1,5 @@
 """KML tracks, and folders of points with timestamps."""
 
-from __future__ import annotations
-
 from tests.support.inputs.traces import (
     read,
     read_log,

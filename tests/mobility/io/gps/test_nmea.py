@@ -1,7 +1,5 @@
 """NMEA 0183 logs."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """The bulk parser for generated `setdest` lines agrees with the Tcl parser."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

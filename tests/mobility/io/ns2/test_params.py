@@ -1,7 +1,5 @@
 """The duration and the number of nodes in .ns_params files and header comments."""
 
-from __future__ import annotations
-
 import gzip
 
 import pytest

@@ -1,7 +1,5 @@
 """The movement that an ns-2 script describes, and SUMO's activity files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

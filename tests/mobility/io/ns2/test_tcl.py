@@ -1,7 +1,5 @@
 """The Tcl commands of ns-2 scripts: which are read, skipped or refused."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

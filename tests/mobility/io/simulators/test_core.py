@@ -1,7 +1,5 @@
 """CORE's scenarios in XML and .imn."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

@@ -1,7 +1,5 @@
 """EMANE's event logs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.inputs.traces import (

@@ -1,7 +1,5 @@
 """GloMoSim, WiseML, ANSim and interval files, and all exports against their sources."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

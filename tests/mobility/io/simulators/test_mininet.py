@@ -1,7 +1,5 @@
 """Mininet-WiFi's replay files."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

@@ -1,7 +1,5 @@
 """ns-3's logs of course changes."""
 
-from __future__ import annotations
-
 from tests.support.inputs.traces import (
     read,
     refusal,

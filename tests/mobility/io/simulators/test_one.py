@@ -1,7 +1,5 @@
 """The ONE's external movement and location snapshots."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

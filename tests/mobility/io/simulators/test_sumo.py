@@ -1,7 +1,5 @@
 """SUMO's floating car data and the exports of traceExporter."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

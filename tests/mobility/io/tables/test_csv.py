@@ -1,7 +1,5 @@
 """CSV tables: separators, headings, units, dates, and the flaws of real exports."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

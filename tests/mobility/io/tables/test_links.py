@@ -1,7 +1,5 @@
 """Link tables as CSV and k7."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

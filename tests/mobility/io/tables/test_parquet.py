@@ -1,7 +1,5 @@
 """Parquet tables: column types and damaged files."""
 
-from __future__ import annotations
-
 import struct
 from datetime import UTC, datetime
 

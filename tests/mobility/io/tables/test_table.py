@@ -1,7 +1,5 @@
 """The one reader of tables: dialects, decimal marks, units, and what it reports as skipped."""
 
-from __future__ import annotations
-
 import csv
 import io
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Dates, times of day and durations in tables."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import mobility

@@ -1,7 +1,5 @@
 """`roamcast mqtt` between real nodes, mosquitto, mosquitto_pub and mosquitto_sub."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import random

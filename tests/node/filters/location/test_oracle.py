@@ -1,7 +1,5 @@
 """Random histories of whole brokers: once the network is quiet, exactly the subscribers in the area get an event."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """Encoding and validation of the control socket's lines."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.host.control import protocol

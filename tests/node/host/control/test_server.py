@@ -1,7 +1,5 @@
 """The control server and its client, over a Unix socket."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Signed events end to end: signing keys and rosters, startup errors, runs, and real nodes."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

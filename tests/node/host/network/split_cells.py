@@ -3,8 +3,6 @@
 The argument is a key of DRIVERS. The observations go to observed.json, and the watchdogs' logs lie next to it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -15,7 +13,6 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from roamcast.emulation.linux import kernel
 from roamcast.node.host.network.wifi_watchdog import RESET_AFTER
 from tests.emulation.worlds.hwsim.field import fork, make_radios
 from tests.support.machines.testbed import run
@@ -52,7 +49,7 @@ def cell(number: int) -> str | None:
 
 def send_beacons(number: int) -> None:
     """Broadcast like a node, because a watchdog without traffic takes its radio to be isolated."""
-    kernel.setns(os.open(f"/run/netns/n{number}", os.O_RDONLY), kernel.CLONE_NEWNET)
+    os.setns(os.open(f"/run/netns/n{number}", os.O_RDONLY), os.CLONE_NEWNET)
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
         udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         while True:

@@ -1,7 +1,5 @@
 """The UDP transport: its receive queue, time slices and broadcast address."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import select

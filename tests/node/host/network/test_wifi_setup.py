@@ -4,8 +4,6 @@ The samples come from virtual radios (iw 5.19, mac80211_hwsim, in a Debian guest
 Raspberry Pi 4.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

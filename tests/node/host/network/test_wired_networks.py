@@ -1,7 +1,5 @@
 """Real nodes in namespaces: a gateway with two interfaces, and the fixed tree across a router."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The input journal: replaying a node's journal reproduces its records exactly."""
 
-from __future__ import annotations
-
 import argparse
 import json
 from functools import partial

@@ -1,7 +1,5 @@
 """Record logs and journals: rotation, compaction, syncing and full disks."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Networks with a group key: replay attacks, restarts, key rotation and the limits on challenges."""
 
-from __future__ import annotations
-
 import io
 import json
 import socket

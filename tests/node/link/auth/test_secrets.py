@@ -1,7 +1,5 @@
 """Key files and passphrases: creation, parsing and rotation. Secrets appear in no other output."""
 
-from __future__ import annotations
-
 import hashlib
 import signal
 

@@ -1,7 +1,5 @@
 """Signed events, against an attacker with the group key, its own signing key and a tree link."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter, defaultdict
 

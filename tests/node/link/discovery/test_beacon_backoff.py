@@ -1,7 +1,5 @@
 """Beacons keep to their share of the channel, and neighbors follow the announced interval."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

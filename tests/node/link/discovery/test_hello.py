@@ -1,7 +1,5 @@
 """Delta compression of beacons: losses never leave a receiver with wrong state."""
 
-from __future__ import annotations
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

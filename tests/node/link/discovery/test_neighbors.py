@@ -1,7 +1,5 @@
 """Neighbor discovery: two-way links, timeouts under loss, restarts and duplicate ids."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

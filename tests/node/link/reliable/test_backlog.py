@@ -1,7 +1,5 @@
 """Priorities within a channel, and the events that are dropped under overload."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

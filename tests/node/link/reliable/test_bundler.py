@@ -1,7 +1,5 @@
 """Channels on a busy radio channel, where they share broadcasts."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

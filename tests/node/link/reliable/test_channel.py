@@ -1,7 +1,5 @@
 """One end of a channel: the retransmission timeout, loss detection, and the buffer limits."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

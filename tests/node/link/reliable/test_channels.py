@@ -1,7 +1,5 @@
 """Channels over a lossy medium: each message arrives once and in order, or the link fails."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """With `retransmission = false`, events and gossip are sent once, and control messages stay reliable."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

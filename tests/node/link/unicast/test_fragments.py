@@ -1,7 +1,5 @@
 """Fragmentation and reassembly of source-routed messages."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The hop-by-hop relay: retries, duplicate suppression and limits."""
 
-from __future__ import annotations
-
 import random
 from functools import cached_property
 from itertools import pairwise

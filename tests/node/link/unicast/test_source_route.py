@@ -1,7 +1,5 @@
 """Source routing: forwarding, invalid routes, and the pacing of fragments."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

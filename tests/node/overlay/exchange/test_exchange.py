@@ -1,7 +1,5 @@
 """The planned exchange: normal operation, competing locks, the fallback and bad input."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import pairwise
 

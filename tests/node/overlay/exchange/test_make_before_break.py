@@ -1,7 +1,5 @@
 """Make before break (node/overlay/exchange/make_before_break.py) and the quality of links (node/link/quality.py)."""
 
-from __future__ import annotations
-
 import json
 import random
 import socket

@@ -1,7 +1,5 @@
 """Random histories of planned exchanges, without faults and with them (exchange_histories.py has the oracle)."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.broker.core import RECOVERIES

@@ -1,7 +1,5 @@
 """The planned exchange in complete brokers, over a lossy radio, with table digests in the beacons."""
 
-from __future__ import annotations
-
 import random
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """Random histories of the fixed tree: never a cycle or too many links, and one working tree in the end."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

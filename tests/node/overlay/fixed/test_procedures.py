@@ -1,7 +1,5 @@
 """The procedures of the fixed tree, one at a time."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.node.support.overlay.fixed_world import FixedWorld

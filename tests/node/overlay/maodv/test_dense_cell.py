@@ -1,7 +1,5 @@
 """Searches in a fully connected cell: the number of replies must not grow quadratically with the hosts."""
 
-from __future__ import annotations
-
 import statistics
 from types import SimpleNamespace
 

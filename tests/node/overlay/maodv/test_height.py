@@ -1,7 +1,5 @@
 """Heights, and the local repairs that they allow."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

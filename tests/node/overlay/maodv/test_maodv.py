@@ -1,7 +1,5 @@
 """The tree: repair and its path, merges, beacons, and the known bugs of REDS."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Random histories, determined by their seeds: no link ever closes a cycle, and each partition converges to a tree."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

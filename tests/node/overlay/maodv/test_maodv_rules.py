@@ -1,7 +1,5 @@
 """Individual MAODV rules, driven by single messages. Random histories rarely reach some of them."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

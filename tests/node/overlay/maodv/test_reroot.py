@@ -3,8 +3,6 @@
 Each history is a function of its seed, which a failure prints.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from itertools import combinations

@@ -4,8 +4,6 @@ Zones are ranges of one attribute with integer bounds, so the oracle counts sets
 in test_associativity_brokers.py.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from itertools import combinations, pairwise

@@ -1,7 +1,5 @@
 """Associativity with real routing and the real exchange, while events flow: on the scripted tree, and over radio."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from itertools import combinations

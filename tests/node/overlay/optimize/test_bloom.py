@@ -1,7 +1,5 @@
 """The optimizer's cache and Bloom filters, against exact sets."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The decisions of ci, mst and mit, checked against jaeger-self-managing-thesis, chapter 5, and on bad input."""
 
-from __future__ import annotations
-
 import math
 import random
 from itertools import pairwise

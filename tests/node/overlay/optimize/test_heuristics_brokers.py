@@ -1,7 +1,5 @@
 """ci, mst and mit with the real routing and planned exchange, on the scripted tree and over MAODV."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from itertools import combinations, pairwise

@@ -1,7 +1,5 @@
 """Epidemic routing, and spray and wait."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.node.support.client_world import ClientWorld

@@ -1,7 +1,5 @@
 """Retained events."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Each algorithm against its pseudocode (costa-epidemic-reliability, figures 2 and 3), one action at a time."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

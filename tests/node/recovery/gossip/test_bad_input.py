@@ -1,7 +1,5 @@
 """Invalid, repeated and excessive gossip is dropped and counted, and memory stays bounded."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 import cbor2

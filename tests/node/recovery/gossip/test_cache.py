@@ -1,7 +1,5 @@
 """The event cache."""
 
-from __future__ import annotations
-
 import random
 from types import SimpleNamespace
 

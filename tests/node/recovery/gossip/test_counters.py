@@ -1,7 +1,5 @@
 """Sequence counters at publishers and subscribers."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Pull recovery with covering, in whole brokers whose range filters cover each other."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node import wire

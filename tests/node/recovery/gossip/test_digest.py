@@ -1,7 +1,5 @@
 """Gossip digests and their size limits."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given

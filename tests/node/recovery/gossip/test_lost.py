@@ -1,7 +1,5 @@
 """The buffer of detected losses."""
 
-from __future__ import annotations
-
 from roamcast.node.recovery.gossip.lost import MAX_LOSSES, Loss, LostBuffer
 from tests.node.support.recovery.recovery_harness import Clock
 

@@ -4,8 +4,6 @@ Subscriber pull is required to recover only events that another subscriber has, 
 publishers.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Small work budgets, flow control and full tables delay announcements, but lose no event."""
 
-from __future__ import annotations
-
 from functools import cache, partial
 from random import Random
 

@@ -1,7 +1,5 @@
 """Simple and merging forwarding: the mergers, both oracles, and the digest over the radio."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Leaving the tree, on whole brokers whose modes the tests set."""
 
-from __future__ import annotations
-
 import random
 from itertools import combinations
 

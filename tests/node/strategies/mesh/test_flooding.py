@@ -1,7 +1,5 @@
 """The flooding strategies, on the simulated radio."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 
 import pytest

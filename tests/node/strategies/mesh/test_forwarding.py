@@ -1,7 +1,5 @@
 """Who transmits an event under structure-less and semi-probabilistic routing. Host 0 publishes."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

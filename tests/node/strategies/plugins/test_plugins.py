@@ -1,7 +1,5 @@
 """The public interface, as a plug-in outside the checkout uses it."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast.node.broker import plugins
@@ -11,7 +9,6 @@ from tests.node.support.plugins import loaded
 from tests.node.support.radio_world import RadioWorld
 
 SOURCE = """
-from __future__ import annotations
 from typing import NamedTuple
 from roamcast.node.strategies.strategy import Filter, MeshStrategy, SubscriptionStrategy
 

@@ -1,7 +1,5 @@
 """No strategy delivers an event twice or without a subscription, and none lets a neighbor exhaust the memory."""
 
-from __future__ import annotations
-
 import random
 import sys
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The colored tree and its routing (jaeger-self-managing-thesis, section 4.5): in the overlay, then over radio."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import pairwise
 

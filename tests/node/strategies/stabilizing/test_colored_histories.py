@@ -1,7 +1,5 @@
 """Random histories of the colored tree: it heals from any state, and exchanges keep it legal."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 

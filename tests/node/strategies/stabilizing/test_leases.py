@@ -1,7 +1,5 @@
 """Leased routing against jaeger-self-managing-thesis, sections 3.2 and 3.3: each equation, rule and guarantee."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Leased routing in whole brokers: on the MAODV tree, with real channels, clients and roaming devices."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

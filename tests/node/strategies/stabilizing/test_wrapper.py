@@ -1,7 +1,5 @@
 """The two-table wrapper (jaeger-self-managing-thesis, section 3.4): its bounds, its rules, and whole brokers."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -3,8 +3,6 @@
 The namespaces need root and are taken down at the end; nothing leaves them.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Sample output of `iw`, and an ad hoc network to join."""
 
-from __future__ import annotations
-
 from roamcast.node.host.network.wifi_setup import Network
 
 # `iw dev` while wpa_supplicant runs on wlan3, in the guest

@@ -1,7 +1,5 @@
 """A node daemon on the loopback interface, and fixtures that provide it."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

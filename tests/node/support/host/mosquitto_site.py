@@ -1,7 +1,5 @@
 """The real MQTT programs of one host: Mosquitto, its clients and the bridge."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import signal

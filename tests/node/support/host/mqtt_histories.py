@@ -8,8 +8,6 @@ programs. `power` kills all, and the host returns with a new boot id and uptime;
 `restore` and `reflash` are power cuts during which the card is copied, replaced by that copy, or emptied.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random
@@ -135,7 +133,7 @@ class Host:
         )
 
     def _create_network(self):
-        kernel.unshare(kernel.CLONE_NEWNET)
+        os.unshare(os.CLONE_NEWNET)
         tap = kernel.open_tap("wlan0", 500)
         script = f"link set lo up\naddress add 10.9.0.{self.number + 1}/24 brd + dev wlan0\nlink set wlan0 up\n"
         subprocess.run(["ip", "-batch", "-"], input=script, text=True, check=True)

@@ -1,7 +1,5 @@
 """Real bridges and nodes in trio's virtual time, with a model of an MQTT broker. test_mosquitto.py uses real ones."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import math

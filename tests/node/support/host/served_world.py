@@ -1,7 +1,5 @@
 """Brokers in virtual time, of which host 1 serves a real control socket from another thread."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from functools import partial

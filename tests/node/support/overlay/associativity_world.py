@@ -1,7 +1,5 @@
 """A tree of brokers that run the associativity optimizer."""
 
-from __future__ import annotations
-
 import random
 from functools import cache
 from itertools import combinations

@@ -7,8 +7,6 @@ unsubscribes all the time. `fresh` subscribes during a round to a topic that nob
 The oracle knows the scripted tree and what the clients did and received, and nothing of the protocol.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, defaultdict
 

@@ -4,8 +4,6 @@ Channels are FIFO with random delays, so messages on different links overtake ea
 in flight, and its ends detect the cut at different times. To add a component, subclass `Core`.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 from functools import cached_property, partial

@@ -1,7 +1,5 @@
 """Whole brokers with the fixed tree on a routed network. The tree's safety is checked at every new link."""
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import partial
 

@@ -1,7 +1,5 @@
 """One node's MAODV tree, whose neighbors are played by the test. Times are in seconds."""
 
-from __future__ import annotations
-
 from itertools import count
 
 from roamcast.node import wire

@@ -7,8 +7,6 @@ not open at the far end, as in node/link/reliable/channels.py.
 At every `gained` the world checks that the links which both ends hold open have no cycle.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

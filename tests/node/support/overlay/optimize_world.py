@@ -4,8 +4,6 @@ This world has no routing and no planned exchange, so a failing test points at a
 knowledge and exact sets.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, defaultdict
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Random histories (histories.py) in which publishers advertise, and the two tables computed from scratch."""
 
-from __future__ import annotations
-
 import random
 from functools import reduce
 

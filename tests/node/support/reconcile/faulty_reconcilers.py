@@ -1,7 +1,5 @@
 """Reconciliation protocols with one faulty operation each, by name in MUTANTS. The oracles must detect them."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.reconcile.notified import Notified

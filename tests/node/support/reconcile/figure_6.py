@@ -1,7 +1,5 @@
 """The example network of cugola-frey-murphy-picco-dynamic-topology, figure 6, and probes for its tests."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from tests.node.support.reconcile.timed_world import TimedWorld

@@ -4,8 +4,6 @@ Source: cugola-frey-murphy-picco-dynamic-topology, figures 2, 7, 8 and 9, with i
 a dispatcher remembers the patterns announced on each link and sends only the differences.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 
 from tests.node.support.reconcile.timed_world import LINK

@@ -4,8 +4,6 @@ A history is a list of lines: client actions, link changes, and choices of the n
 Hypothesis draws, and can be printed and replayed from its printed form.
 """
 
-from __future__ import annotations
-
 from functools import reduce
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Random histories of leased subscriptions."""
 
-from __future__ import annotations
-
 from roamcast.node.filters import covers, parse
 from tests.node.support.reconcile import lease_oracle
 from tests.node.support.reconcile.lease_oracle import EPSILON

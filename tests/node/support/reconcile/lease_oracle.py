@@ -7,8 +7,6 @@ function of its seed, and one that fails prints what happened in it.
 For another strategy, subclass `World` and override `lease`, `garble` and `forged`.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 from functools import cache, partial

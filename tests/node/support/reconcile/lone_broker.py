@@ -1,7 +1,5 @@
 """One broker's routing and reconciliation, whose tree and neighbors are played by the test. Times are in seconds."""
 
-from __future__ import annotations
-
 from itertools import count
 
 from roamcast.node import wire

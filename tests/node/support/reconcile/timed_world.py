@@ -1,7 +1,5 @@
 """The tree world with a clock: equal link delays, immediate link notifications and punctual timers."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from tests.node.support.clocked_world import ClockedWorld

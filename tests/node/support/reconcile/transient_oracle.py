@@ -1,7 +1,5 @@
 """The transient oracle: replaces tree links, and checks the routes at every step of each repair."""
 
-from __future__ import annotations
-
 import random
 
 from roamcast.node import wire

@@ -5,8 +5,6 @@ waits until its receiver has opened the link, and is lost with the link. Message
 order, or get lost. The history also decides when timers expire, so messages and timers can interleave in any order.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from functools import cached_property, partial
 

@@ -3,8 +3,6 @@
 A third of the histories each are peer-to-peer, hierarchical, and with advertisements. Any broker may be the root.
 """
 
-from __future__ import annotations
-
 from functools import cache
 
 from roamcast.node import wire

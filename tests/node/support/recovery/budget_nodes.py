@@ -1,7 +1,5 @@
 """Single nodes with a recovery budget, for tests that drive it or its users by hand."""
 
-from __future__ import annotations
-
 from roamcast.node import wire
 from roamcast.node.link.channel_load import RETRY_FACTOR, UNIT, ChannelLoad
 from roamcast.node.link.congestion import CongestionMonitor

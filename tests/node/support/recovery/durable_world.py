@@ -1,7 +1,5 @@
 """Brokers and devices on a radio, each with a program that publishes, and may subscribe durably."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """A publisher's log with its server, whose subscribers are played by the test."""
 
-from __future__ import annotations
-
 import random
 
 from roamcast.node import wire

@@ -1,7 +1,5 @@
 """A harness for one recovery algorithm, with a manual table and clock, that records the sent messages."""
 
-from __future__ import annotations
-
 import random
 from functools import cached_property
 

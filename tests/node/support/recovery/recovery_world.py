@@ -1,7 +1,5 @@
 """Brokers with recovery over a lossy radio, random histories for them, and the checks of the recovery oracle."""
 
-from __future__ import annotations
-
 import random
 from itertools import combinations, pairwise
 

@@ -1,7 +1,5 @@
 """Brokers without a tree, each with a client that notes its deliveries."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 from roamcast.node.filters import parse

@@ -1,7 +1,5 @@
 """A host runs exactly while it is present and no fault keeps it down."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

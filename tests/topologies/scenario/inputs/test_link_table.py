@@ -1,7 +1,5 @@
 """Link tables in scenarios: their hosts, their times, and what the medium makes of them."""
 
-from __future__ import annotations
-
 import pytest
 
 from roamcast import topologies

@@ -1,7 +1,5 @@
 """Reading and replaying a log of publications."""
 
-from __future__ import annotations
-
 import json
 
 import pyarrow as pa

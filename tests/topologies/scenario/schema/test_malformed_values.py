@@ -1,7 +1,5 @@
 """Malformed distributions, log columns and host tables are refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

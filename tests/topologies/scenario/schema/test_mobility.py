@@ -1,7 +1,5 @@
 """The built-in models in a scenario: keys, BonnMotion's names, errors and warnings."""
 
-from __future__ import annotations
-
 import tomllib
 
 import pytest

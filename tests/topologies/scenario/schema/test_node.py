@@ -4,8 +4,6 @@ tests/node/schema/test_config_warnings.py has the converse. A new key fails here
 effect.
 """
 
-from __future__ import annotations
-
 import copy
 import hashlib
 from functools import cache

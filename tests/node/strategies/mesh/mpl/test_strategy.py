@@ -1,7 +1,5 @@
 """Broadcast with local repair, on whole brokers. Every host subscribes to all events."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Trickle's intervals and suppression (RFC 6206, section 4.2)."""
 
-from __future__ import annotations
-
 from roamcast.node.strategies.mesh.mpl.trickle import Trickle
 
 
