@@ -49,7 +49,7 @@ class LinkTable:
         """Whether both directions of every link have the same rows."""
         mirrored = self.rows.copy()
         mirrored["sender"], mirrored["receiver"] = self.rows["receiver"], self.rows["sender"]
-        return LinkTable(mirrored).rows.tobytes() == self.rows.tobytes()
+        return bool(LinkTable(mirrored).rows.tobytes() == self.rows.tobytes())
 
     def summary(self) -> str:
         """Return a phrase on the number of links, their values and their times."""

@@ -48,7 +48,7 @@ class Trajectory:
 
     times: np.ndarray
     points: np.ndarray
-    presence: np.ndarray = field(default=None)  # type: ignore[arg-type]  # made an array below
+    presence: np.ndarray = field(default=None)  # made an array below
 
     def __post_init__(self) -> None:
         times = np.ascontiguousarray(self.times, dtype=np.float64)

@@ -28,6 +28,7 @@ TIER_HINTS = {
     "expensive": "roamcast test --all runs them too",
     "extended": "roamcast test --ci runs them too",
 }
+SLOW_TIMEOUT = 3600  # s
 DESELECTED = pytest.StashKey[Counter]()  # tests, by marker
 PARAMETER_SETS = pytest.StashKey[Counter]()  # collected so far, by test function
 
@@ -47,16 +48,22 @@ def pytest_configure(config: pytest.Config) -> None:
     # A shell's background job ignores SIGINT, and subprocesses would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+    # Likewise for SIGHUP under nohup. Unlike SIG_IGN, a handler is not inherited by programs.
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Apply the markers `extended_after` and `expensive_after`."""
+    """Apply the markers `extended_after` and `expensive_after`, and the time limit of the slow tiers."""
     collected = item.config.stash[PARAMETER_SETS]
     function = item.nodeid.partition("[")[0]
     collected[function] += 1
     for tier in ("extended", "expensive"):
         if (marker := item.get_closest_marker(f"{tier}_after")) and collected[function] > marker.args[0]:
             item.add_marker(tier)
+    is_slow = item.get_closest_marker("expensive") or item.get_closest_marker("wifi")
+    if is_slow and not item.get_closest_marker("timeout"):
+        item.add_marker(pytest.mark.timeout(SLOW_TIMEOUT))
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

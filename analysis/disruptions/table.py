@@ -48,7 +48,7 @@ def build_table(
         gaps = episode.gaps_by_end()
         last = gaps[-1] if gaps else Gap(index, lost_link=None, owner=None, sides=[])  # No host ever started.
         end = min(last.closed, run.ended)
-        row = _UNKNOWN | {"id": disruption_id(index), "seconds": round(end - episode.broke, 6)}
+        row: Row = _UNKNOWN | {"id": disruption_id(index), "seconds": round(end - episode.broke, 6)}
         row |= _break_columns(episode)
         row |= _reaction_columns(episode, last, end, reactions)
         row |= _join_columns(last, watches, deliveries)

@@ -111,7 +111,7 @@ def _steps(replay: TableReplay, tables: Mapping[str, pd.DataFrame], intervals: I
 
 
 def _in_order(records: pd.DataFrame) -> Iterator[Any]:
-    return iter(records.sort_values(["node", "line"]).itertuples())
+    yield from records.sort_values(["node", "line"]).itertuples()
 
 
 class TableReplay:

@@ -154,7 +154,8 @@ def _active(intervals: pd.DataFrame, times: np.ndarray) -> tuple[np.ndarray, ...
     """Return the index arrays (sample, row) of all combinations with up <= time < down."""
     up = intervals["up"].to_numpy(float)
     down = intervals["down"].to_numpy(float)
-    return np.nonzero((up <= times[:, None]) & (times[:, None] < down))
+    samples, rows = np.nonzero((up <= times[:, None]) & (times[:, None] < down))
+    return samples, rows
 
 
 def _components(links: pd.DataFrame, times: np.ndarray, hosts: int) -> tuple[np.ndarray, np.ndarray]:

@@ -65,7 +65,8 @@ def _tree_arrivals(records: Records) -> list[tuple[float, int, str | None]]:
     relayed: dict[tuple[int, str], float] = {}
     for t, node, link, _ in records["forwarded"]:
         if link is not None:
-            relayed[node, link] = min(t, relayed.get((node, link), t))
+            earliest: float = relayed.setdefault((node, link), t)
+            relayed[node, link] = min(t, earliest)
     explained = {node for node, _ in relayed}
     explained.update(node for kind in ("event_recovered", "event_carried") for _, node, _ in records[kind])
     leaves: dict[int, float] = {}

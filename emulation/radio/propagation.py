@@ -37,9 +37,10 @@ class Locator:
 
     def __init__(self, trajectories: Sequence[Trajectory]) -> None:
         self._times: list[list[float]] = [trajectory.times.tolist() for trajectory in trajectories]
-        self._points: list[list[Point]] = [
-            [(*point, 0.0)[:3] for point in trajectory.points.tolist()] for trajectory in trajectories
-        ]
+        self._points: list[list[Point]] = []
+        for trajectory in trajectories:
+            rows = trajectory.points.tolist()
+            self._points.append([(row[0], row[1], row[2] if len(row) > 2 else 0.0) for row in rows])
         self._cursor = [0] * len(self._times)
 
     def position(self, host: int, time: float) -> Point:

@@ -42,7 +42,7 @@ def scaled[Numbers: (float, np.ndarray)](value: Numbers, unit: float) -> Numbers
 def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
     """Parse a finite number and multiply it by `unit`. Raises TraceError, also beyond `MAX_MAGNITUDE`."""
     try:
-        value = scaled(float(word), unit)
+        value: float = scaled(float(word), unit)
     except ValueError:
         value = math.nan
     if -MAX_MAGNITUDE <= value <= MAX_MAGNITUDE and word.isascii() and "_" not in word:

@@ -266,7 +266,8 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     keys = known_keys() | {"parameters": Key("parameters", "table")}
     problems = list(table_errors(keys, values))
     valid = _valid_values(keys, values)
-    config = NodeConfig(**valid | {name: float(value) for name, value in valid.items() if keys[name].kind == "float"})
+    floats: dict[str, Any] = {name: float(value) for name, value in valid.items() if keys[name].kind == "float"}
+    config = NodeConfig(**valid | floats)
     if valid.keys() == values.keys() & keys.keys():  # a default in place of an invalid value would cause false errors
         problems += ["{}: found {}; expected {}".format(*finding) for finding in config.errors()]
     _raise_all(f"{path}: {section}.", problems)

@@ -3,23 +3,21 @@
 import inspect
 import sys
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
 from roamcast.node.routing.strategy import Context, Strategy
 
 
 def create_strategy(cls: Any, ctx: Context) -> Strategy:
     """Return an instance of `cls`. A plain `__init__(self)` runs after the base class has been initialized."""
-    strategy: Strategy
     if not isinstance(cls, type) or takes_context(cls):
-        strategy = cls(ctx)
-        return strategy
+        return cast(Strategy, cls(ctx))
     base: Any = next(base for base in cls.__mro__ if "__init__" in vars(base) and takes_context(base))
     plugin: Any = cls
     strategy = plugin.__new__(plugin)
     base.__init__(strategy, ctx)
     plugin.__init__(strategy)
-    return strategy
+    return cast(Strategy, strategy)
 
 
 def takes_context(cls: Any) -> bool:

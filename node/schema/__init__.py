@@ -219,7 +219,8 @@ def header() -> HeaderSchema:
 
 def header_from(table: dict[str, Any]) -> HeaderSchema:
     fields = tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"])
-    return HeaderSchema(**table | {"magic": table["magic"].encode("ascii"), "fields": fields})
+    values: dict[str, Any] = {**table, "magic": table["magic"].encode("ascii"), "fields": fields}
+    return HeaderSchema(**values)
 
 
 @cache

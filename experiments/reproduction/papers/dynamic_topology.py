@@ -117,7 +117,8 @@ def rec_messages(runs: Runs) -> list[Condition]:
 
 
 def saves_at_highest_rate(runs: Runs) -> list[Condition]:
-    return each({name: saving(runs, name, **STRESSED | {"rate": RATES[-1]}) for name in OVERLAPPING}, above(0, "%"))
+    settings: dict[str, Any] = {**STRESSED, "rate": RATES[-1]}
+    return each({name: saving(runs, name, **settings) for name in OVERLAPPING}, above(0, "%"))
 
 
 def timer_step(names: tuple[str, ...], cheap: float, costly: float, runs: Runs) -> list[Condition]:

@@ -45,7 +45,8 @@ def config(brokers: int, **others: Any) -> NodeConfig:
     height = max(brokers - 1, 1)
     values: dict[str, Any] = {"tree": "colored", "strategy": "colored", "diameter": height, "max_children": 3}
     values |= {"refresh": REFRESH, "hop_delay_min": SHORTEST, "hop_delay_max": LONGEST}
-    return NodeConfig(**values | {"lease": REFRESH + 2 * height * LONGEST + 0.001} | others)
+    values["lease"] = REFRESH + 2 * height * LONGEST + 0.001
+    return NodeConfig(**values | others)
 
 
 def bound(chosen: NodeConfig) -> float:

@@ -265,7 +265,7 @@ def _split_disaster_area(path: Path, lines: _Lines, parameters: params.Parameter
     borders = np.flatnonzero(np.diff(table[:, 0]) < 0) + 1
     if len(borders) >= MAX_HOSTS:
         raise TraceError(path, None, f"found more than {MAX_HOSTS} nodes; give at most that many")
-    return np.split(table, borders)
+    return list(np.split(table, borders))
 
 
 def _presence_from_status(node: np.ndarray) -> np.ndarray:

@@ -196,7 +196,7 @@ class Connection:
 
         The request is refused first, or the program would repeat it on each new connection.
         """
-        if self._control.limiter.should_log(("request_failed", type(fault))):
+        if self._control.limiter.should_log(("request_failed", type(fault).__name__)):
             trace = "".join(format_exception(fault)).rstrip()
             print_status(f"a request of client {self._name} failed unexpectedly, so its connection ends\n{trace}")
         self._requests.clear()

@@ -21,7 +21,7 @@ class SubscriberPull(Pull):
         for key in self._rng.sample(patterns := self.lost.patterns(), len(patterns)):
             if links := self._choose_links(key, (self._local,)):
                 digest = pack(tag[1:] for tag in reversed(self.lost.of_pattern(key)))
-                self.lost.count_round((key, *identifier) for identifier in unpack(digest))
+                self.lost.count_round((key, source, epoch, number) for source, epoch, number in unpack(digest))
                 self._channels.send(links, wire.SubscriberPull((self._local,), key, digest))
                 return True
         return False
@@ -34,7 +34,8 @@ class SubscriberPull(Pull):
         key = message.pattern
         remaining = []
         for identifier in unpack(message.lost):
-            if event := self.cache.get_by_tag((key, *identifier)):
+            source, epoch, number = identifier
+            if event := self.cache.get_by_tag((key, source, epoch, number)):
                 self._reply(route[::-1], event)
             else:
                 remaining.append(identifier)

@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pydantic import Field, ValidationError
 
@@ -164,7 +164,8 @@ def _read_json_lines(source: Source, naming: Naming) -> tuple[Times, list[Public
     times = _read_times(Table(source.path, source, {"time": column}, lines), hosts)
     publications = []
     for row, time, host in zip(rows.values(), times.seconds.tolist(), hosts):
-        publications.append(Publication(**dict(row) | {"time": time, "host": host}))
+        fields: dict[str, Any] = {**dict(row), "time": time, "host": host}
+        publications.append(Publication(**fields))
     return times, publications
 
 
