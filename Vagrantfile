@@ -51,7 +51,7 @@ Vagrant.configure("2") do |config|
     timeout 600 cloud-init status --wait || echo 'cloud-init did not finish cleanly; continuing' >&2
     apt-get -q update
     install='apt-get -q -o DPkg::Lock::Timeout=600 install -y --no-install-recommends'
-    $install git gcc libc6-dev pkg-config python3-dev
+    $install git gcc libc6-dev pkg-config pipx
     $install mininet iw rfkill ethtool iproute2 net-tools procps hostapd bridge-utils wireless-tools
     $install mosquitto babeld
   SHELL
@@ -70,6 +70,8 @@ Vagrant.configure("2") do |config|
   config.vm.provision "roamcast", type: "shell", privileged: false, inline: <<~SHELL
     set -eu
     sudo ln -sf "$HOME/roamcast/roamcast" /usr/local/bin/roamcast
+    # The launcher needs a newer Python than Debian's, and gets it through uv.
+    roamcast --version 2>/dev/null || pipx install uv
     roamcast doctor mininet
   SHELL
 end

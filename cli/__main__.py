@@ -8,7 +8,7 @@ import gc
 import os
 import sys
 
-from roamcast.cli import signals
+from roamcast.cli import IS_DEVICE_PACKAGE, signals
 from roamcast.cli.errors import Restart
 from roamcast.util.garbage_collection import collect_rarely
 
@@ -22,7 +22,7 @@ def main() -> int:
         return 2
     try:
         signals.install()
-        if sys.argv[1:] and sys.argv[1] in BATCH_COMMANDS:
+        if sys.argv[1:] and sys.argv[1] in BATCH_COMMANDS and not IS_DEVICE_PACKAGE:
             _tune_for_batch()
         from roamcast.util import sudo
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Protocol, cast
 
 from roamcast import compiled
-from roamcast.cli import console, signals
+from roamcast.cli import IS_DEVICE_PACKAGE, console, signals
 from roamcast.cli.arguments import Parser, suggest, walk
 from roamcast.cli.console import OutputError, print_error
 from roamcast.cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
@@ -57,6 +57,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print_error(f"roamcast: {error}")
         return FAILED
     except ModuleNotFoundError as error:  # a node-only install
+        if IS_DEVICE_PACKAGE:
+            print_error(f"roamcast: this needs {error.name}, which a device lacks; use the full Roamcast of a laptop")
+            return USAGE_ERROR
         if error.name is None or error.name.partition(".")[0] == "roamcast":
             raise
         print_error(
@@ -108,7 +111,7 @@ def _dispatch(arguments: list[str]) -> int:
         print(f"roamcast {__version__}" + (" (compiled)" if compiled.is_active() else ""))
         return 0
     name = arguments[0]
-    if name not in commands():
+    if not any(name in names for names in GROUPS.values()) and name not in commands():
         raise UserError(f"{name}: no such command{suggest(name, commands())} (see `roamcast --help`)")
     command = _load(name)
     parser = build_parser(name)
@@ -130,8 +133,11 @@ def _load(name: str) -> Command:
 
 def _print_help() -> None:
     print(f"usage: roamcast COMMAND ...\n\n{DESCRIPTION}")
-    for title, names in GROUPS.items():
-        print(f"\n{title}:")
+    installed = commands()
+    for title, group in GROUPS.items():
+        names = [name for name in group if name in installed]
+        if names:
+            print(f"\n{title}:")
         for name in names:
             print(f"  {name:<10}  {_load(name).HELP}")
     print("\n`roamcast help COMMAND` describes a command; `roamcast --version` prints the version.")

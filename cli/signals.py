@@ -5,6 +5,8 @@ ignores exceptions in finalizers, and Cython modules (as in pandas) swallow it w
 discarded before a call of `acknowledge` is therefore raised again.
 """
 
+from __future__ import annotations
+
 import signal
 import sys
 import threading

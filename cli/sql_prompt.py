@@ -13,8 +13,7 @@ from roamcast.errors import RoamcastError
 
 _COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
 _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`"""
-# An atomic group, because Python before 3.11.5 matches a group with *+ wrongly.
-_STATEMENT = re.compile(rf"""((?>(?:{_COMMENT}|{_QUOTED}|[^;'"`])*));""", re.DOTALL)
+_STATEMENT = re.compile(rf"""((?:{_COMMENT}|{_QUOTED}|[^;'"`])*+);""", re.DOTALL)
 _LEADING_COMMENTS = re.compile(rf"(?:\s|{_COMMENT})*", re.DOTALL)
 
 

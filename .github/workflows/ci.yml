@@ -20,8 +20,9 @@ jobs:
       image: debian:12
       options: --init --privileged # the tests create namespaces and TAP devices
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
-      - uses: actions/checkout@v5
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates gcc git libc6-dev pipx
+      - run: pipx install uv # gets the Python of .python-version, and those for the tests of a device's code
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # for the commits that the docs cite
           persist-credentials: false

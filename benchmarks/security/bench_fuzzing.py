@@ -59,7 +59,8 @@ def main() -> int:
     args = parser.parse_args()
     seeds = range(args.first_seed, args.first_seed + math.ceil(args.datagrams / DATAGRAMS_PER_ROUND))
     gc.freeze()  # each memory measurement collects garbage
-    with multiprocessing.Pool(args.cores, maxtasksperchild=1) as pool:  # a new process starts with empty caches
+    fork = multiprocessing.get_context("fork")  # so that the workers inherit that
+    with fork.Pool(args.cores, maxtasksperchild=1) as pool:  # a new process starts with empty caches
         rounds = pool.map(run, seeds, chunksize=1)
     by_role = ([entry for entry in rounds if entry.role == role] for role in fuzzer.ROLES)
     rows = [table_row(group) for group in by_role if group]

@@ -4,6 +4,7 @@ import importlib.util
 import sys
 from pathlib import Path
 
+from roamcast.cli import IS_DEVICE_PACKAGE
 from roamcast.cli.bootstrap import SetupError
 from roamcast.cli.errors import UserError
 
@@ -28,6 +29,8 @@ def require(name: str) -> None:
     """Install a missing extra. Raises UserError if that fails, or if the environment is not the launcher's."""
     if all(map(importlib.util.find_spec, MODULES[name])):
         return
+    if IS_DEVICE_PACKAGE:
+        raise UserError(f"the extra '{name}' is not installed; install Roamcast's wheel again as 'WHEEL[{name}]'")
     from roamcast.cli.bootstrap import environment
 
     if not environment.STAMP.is_file() or Path(sys.prefix).resolve() != environment.VENV.resolve():

@@ -37,10 +37,10 @@ def missing_tools() -> list[str]:
     problems = []
     compiler = shlex.split(os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc")[0]
     if shutil.which(compiler) is None:
-        problems.append(f"found no C compiler ({compiler}); on Debian, as root: apt install gcc libc6-dev python3-dev")
+        problems.append(f"found no C compiler ({compiler}); on Debian, as root: apt install gcc libc6-dev")
     header = Path(sysconfig.get_path("include"), "Python.h")
     if not header.is_file():
-        problems.append(f"found no Python headers ({header}); on Debian, as root: apt install python3-dev")
+        problems.append(f"found no Python headers ({header}); install them, or use a Python from uv, which has them")
     if not all(map(importlib.util.find_spec, ("mypyc", "setuptools"))):
         problems.append("found no mypyc or no setuptools; in the checkout, run pip install '.[lab]'")
     return problems

@@ -1,6 +1,6 @@
 """A mypy plug-in for the build, which refuses `sum` over a generator of floats in a compiled module.
 
-mypyc turns that call into a plain loop, whereas Python compensates for rounding errors since version 3.12.
+mypyc turns that call into a plain loop, whereas Python compensates for rounding errors.
 """
 
 from collections.abc import Callable

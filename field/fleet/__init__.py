@@ -1,6 +1,6 @@
 """Runs a scenario on real devices, from one laptop, over SSH.
 
-input           config, wheelhouse
+input           config, wheelhouse, device_package
 sent to devices bundle, units, workload
 commands        operations, start_plan, status, download
 transport       session, ssh; without cables, mesh and management/

@@ -9,7 +9,7 @@ from typing import Any
 import tomli_w
 
 from roamcast import toml_file
-from roamcast.field.fleet import FleetError, units, wheelhouse, workload
+from roamcast.field.fleet import FleetError, device_package, units, workload
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent, player
 from roamcast.field.fleet.management.collection import poll_interval
@@ -157,7 +157,7 @@ def manager(fleet: Fleet, device: Device, root: str = "") -> agent.ManagerConfig
 def deployment_digest(fleet: Fleet, device: Device) -> str:
     """Return a digest of everything on a device that a command cannot change."""
     keys = [toml_file.decode(source.read_bytes()) for _, source in _key_files(fleet, device).values()]
-    parts = wheelhouse.build_id(), keys, device.node_file, device.mqtt, fleet.desk
+    parts = device_package.build_id(), keys, device.node_file, device.mqtt, fleet.desk
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()[:16]
 
 

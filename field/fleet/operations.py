@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.field.fleet import FleetError, bundle, mesh, start_plan, status, wheelhouse
+from roamcast.field.fleet import FleetError, bundle, device_package, mesh, start_plan, status, wheelhouse
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.download import records_folder
@@ -59,7 +59,7 @@ def deploy(session: Session, download: Callable[[Platform], None]) -> dict[Devic
 
 def install(connection: Connection, wheels: list[Path]) -> None:
     """Install the running Roamcast on a device, with these dependencies. Raises FleetError."""
-    archives = [*map(Path.read_bytes, wheels), wheelhouse.source_archive()]
+    archives = [*map(Path.read_bytes, wheels), device_package.wheel()]
     connection.call(agent.install, wheelhouse.release_name(wheels), list(map(_encode, archives)))
 
 

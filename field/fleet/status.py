@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
-from roamcast.field.fleet import FleetError, mesh, wheelhouse
+from roamcast.field.fleet import FleetError, device_package, mesh
 from roamcast.field.fleet.config import Device, Fleet
 from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.session import Session
@@ -38,7 +38,7 @@ def version_error(state: agent.DeviceState) -> str | None:
     if state["release"] is None:
         return "Roamcast is not installed; run `roamcast fleet deploy`"
     found = f"{state['version']} (build {state['release'].partition('-')[0]})"
-    own = f"{__version__} (build {wheelhouse.build_id()})"
+    own = f"{__version__} (build {device_package.build_id()})"
     if found != own:
         return f"found version {found}, but this machine has {own}; versions must not be mixed, so deploy again"
     return None

@@ -1,31 +1,25 @@
-"""The software for the devices: downloaded wheels of the dependencies, and an archive of the running Roamcast."""
+"""The wheels of the devices' dependencies, which are downloaded once."""
 
 import hashlib
-import io
-import os
 import subprocess
 import tempfile
-import zipfile
 from collections.abc import Mapping, Sequence
-from functools import cache
 from importlib import metadata
 from pathlib import Path
 from typing import NamedTuple
 
-import roamcast.node
-from roamcast.field.fleet import FleetError
+from roamcast.field.fleet import FleetError, device_package
 
 FOLDER = "wheelhouse"  # The default name of the folder with the wheels.
-REQUIREMENTS = ("trio", "anyio", "cbor2", "cryptography", "paho-mqtt")
-PACKAGES = ("analysis", "cli", "emulation", "experiments", "field", "mobility", "node", "topologies")
-GLIBC_MINORS = range(36, 16, -1)  # Debian 12 has glibc 2.36
+REQUIREMENTS = (*device_package.REQUIREMENTS, *dict.fromkeys(device_package.EXTRAS.values()))
+GLIBC_MINORS = range(41, 16, -1)  # Debian 13 has glibc 2.41
 
 
 class Platform(NamedTuple):
     """The kind of device that a set of wheels fits."""
 
     machine: str  # such as "aarch64"
-    python: str  # such as "3.11"
+    python: str  # such as "3.13"
 
     def __str__(self) -> str:
         return f"{self.machine}-python{self.python}"
@@ -42,8 +36,7 @@ def requirements(platform: Platform) -> list[str]:
         raise FleetError("cbor2 has no wheel for ARMv6 (Pi 1, Zero and Zero W); use a Zero 2 W, or a Pi 2 or later")
     pins = {name: _pin(name) for name in REQUIREMENTS}
     if platform.machine == "armv7l":
-        pins["cbor2"] = "cbor2==6.4.0"  # earlier releases have no wheel
-        del pins["cryptography"]  # nor has its dependency cffi, so the device uses Debian's package
+        del pins["cryptography"]  # its dependency cffi has no wheel, so the device uses Debian's package
     return list(pins.values())
 
 
@@ -110,39 +103,7 @@ def _pin(name: str) -> str:
         return name
 
 
-@cache
-def _sources() -> dict[str, bytes]:
-    """Return the files of the running Roamcast, by their path in site-packages."""
-    top = Path(roamcast.__file__).parent
-    packages = Path(roamcast.node.__file__).parent.parent
-    files = {}
-    for base, folder in [(top, top), *((packages, packages / name) for name in PACKAGES)]:
-        for parent, folders, names in os.walk(folder):
-            folders[:] = set(folders) - {"__pycache__", "runs", *(PACKAGES if Path(parent) == top else ())}
-            for path in (Path(parent, name) for name in names):
-                if path.suffix == ".py" or (folder.name == "node" and path.suffix in (".toml", ".service")):
-                    files[f"roamcast/{path.relative_to(base)}"] = path.read_bytes()
-    return dict(sorted(files.items()))
-
-
-@cache
-def build_id() -> str:
-    """Return a hash of the code that devices run. It tells checkouts apart that have the same version number."""
-    parts = ("node/", "cli/", "field/fleet/", "migrations/", "util/", "toml_file.py")
-    used = tuple(f"roamcast/{part}" for part in parts)
-    return hashlib.sha256(b"".join(data for name, data in _sources().items() if name.startswith(used))).hexdigest()[:8]
-
-
 def release_name(dependencies: Sequence[Path]) -> str:
     """Return the name of an installation: the build id, and a hash of the wheels."""
-    return f"{build_id()}-{hashlib.sha256(b''.join(map(Path.read_bytes, dependencies))).hexdigest()[:8]}"
-
-
-@cache
-def source_archive() -> bytes:
-    """Return the running Roamcast as a zip file. Unlike building a wheel, this needs no checkout and no network."""
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
-        for name, data in _sources().items():
-            archive.writestr(name, data)
-    return buffer.getvalue()
+    digest = hashlib.sha256(b"".join(map(Path.read_bytes, dependencies))).hexdigest()
+    return f"{device_package.build_id()}-{digest[:8]}"

@@ -3,6 +3,8 @@
 Only one request is in flight at a time, so a lost connection leaves at most one publication in doubt.
 """
 
+from __future__ import annotations
+
 import contextlib
 import logging
 import threading

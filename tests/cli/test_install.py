@@ -7,6 +7,7 @@ import contextlib
 import os
 import re
 import select
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -82,8 +83,7 @@ def installed(tmp_path_factory) -> Path:
     """The `bin` of an environment with a wheel that was built from the sdist."""
     folder = tmp_path_factory.mktemp("install")
     sdist = build("sdist", ROOT, folder)
-    # Not tarfile: Debian 12's Python has no extraction filter, and newer ones warn without it.
-    subprocess.run(["tar", "-xzf", sdist, "-C", folder], check=True)
+    shutil.unpack_archive(sdist, folder)
     return install(build("wheel", folder / sdist.name.removesuffix(".tar.gz"), folder / "wheels"))
 
 

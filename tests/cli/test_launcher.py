@@ -5,6 +5,7 @@ import contextlib
 import functools
 import hashlib
 import http.server
+import json
 import os
 import re
 import shutil
@@ -13,6 +14,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
 import tomllib
@@ -27,6 +29,7 @@ from roamcast.cli.bootstrap import SetupError, extras, pip
 from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
+from tests.support import device_python
 from tests.support.checkout import ROOT, copy_checkout, lose_symlinks
 from tests.support.guest import NOBODY
 from tests.support.java import fake_java
@@ -148,7 +151,9 @@ def test_a_first_start_under_sudo_leaves_no_file_of_root():
             (root / "requirements.lock").write_text(wheel(root.parent / "wheels", "uv", "1.0"))
         subprocess.run(["find", folder, "-name", "__pycache__", "-prune", "-exec", "rm", "-r", "{}", "+"], check=True)
         subprocess.run(["chown", "-R", str(NOBODY), folder], check=True)
-        done = start(root, "echo", "up", SUDO_UID=str(NOBODY), PATH="/usr/bin:/bin")
+        done = start(
+            root, "echo", "up", SUDO_UID=str(NOBODY), PATH=f"{os.path.realpath(sys.base_prefix)}/bin:/usr/bin:/bin"
+        )
         assert done.stdout == "['up']\n", done.stderr
         assert subprocess.check_output(["find", folder, "-user", "root"], text=True) == ""
         assert list(root.glob("cli/commands/__pycache__/echo.*"))
@@ -386,29 +391,63 @@ def test_the_launcher_runs_in_bash_at_the_compatibility_level_of_macos(ready, wo
     assert output in subprocess.check_output(command, text=True, env=launcher_environment(ready, BASH_COMPAT="3.2"))
 
 
-def test_apt_is_advised_for_a_missing_python_but_not_for_an_old_one(checkout, tmp_path):
-    bin = tmp_path / "bin"
-    bin.mkdir()
+def only_another_python(folder: Path) -> Path:
+    """Return a folder for the PATH with a shell's tools, and with a `python3` that claims to be 3.99."""
+    (bin := folder / "bin").mkdir()
     for tool in ("cmp", "readlink", "sh"):
         (bin / tool).symlink_to(shutil.which(tool))
-    assert "apt install python3" in error_line(start(checkout, "echo", PATH=str(bin)))
-    (bin / "python3").write_text("#!/bin/sh\nexit 1\n")
+    claim = "import sys; sys.version_info = (3, 99, 0)"
+    (bin / "python3").write_text(f'#!/bin/sh\nexec {sys.executable} -S -c "{claim}\n$3" "$4"\n')
     (bin / "python3").chmod(0o755)
-    line = error_line(start(checkout, "echo", PATH=str(bin)))
-    assert "found no Python 3.11 or later" in line
-    assert "uv python install" in line
-    assert "apt" not in line
+    return bin
 
 
-@pytest.mark.parametrize(("older", "chosen"), [([], "python3"), (["python3.13"], "python3.13")])
-def test_a_python_that_the_lock_file_fits_is_preferred_to_a_newer_one(checkout, tmp_path, older, chosen):
-    (bin := tmp_path / "bin").mkdir()
-    for name, minor in {"python3": 15, **dict.fromkeys(older, 13)}.items():
-        check = f'exec {sys.executable} -S -c "import sys; sys.version_info = (3, {minor}, 0); $2"'
-        (bin / name).write_text(f'#!/bin/sh\n[ "$1" = -c ] && {check}\necho {name}\n')
-        (bin / name).chmod(0o755)
-    environment = launcher_environment(checkout, PATH=str(bin))
-    assert subprocess.check_output([checkout / "roamcast", "--help"], text=True, env=environment) == f"{chosen}\n"
+def test_without_the_python_and_without_uv_one_command_is_named(checkout, tmp_path):
+    failed = start(checkout, "echo", PATH=str(only_another_python(tmp_path)), HOME=str(tmp_path))
+    assert f"found no Python {bootstrap.VERSION}" in error_line(failed)
+    assert re.search(r"`(.*)`", failed.stderr)[1] in (ROOT / "docs/start/install.md").read_text()
+    assert not list(checkout.glob(".venv*"))
+
+
+@pytest.mark.skipif(sys.base_prefix.startswith("/usr"), reason="needs a portable Python, such as uv's")
+def test_uv_installs_the_missing_python_once(checkout, tmp_path):
+    """The real uv, whose list of downloads has only an archive of this Python."""
+
+    def without_outer_links(entry):
+        return None if entry.linkname.startswith("/") else entry
+
+    with tarfile.open(tmp_path / "python.tar.gz", "w:gz", compresslevel=0) as archive:
+        archive.add(os.path.realpath(sys.base_prefix), "python", filter=without_outer_links)
+    major, minor, patch_number = sys.version_info[:3]
+    download = {"name": "cpython", "major": major, "minor": minor, "patch": patch_number, "prerelease": ""}
+    download |= {"arch": {"family": os.uname().machine, "variant": None}, "os": "linux", "libc": "gnu"}
+    download |= {"url": (tmp_path / "python.tar.gz").as_uri(), "sha256": None, "variant": None}
+    (tmp_path / "downloads.json").write_text(json.dumps({"only": download}))
+    (tmp_path / ".local/bin").mkdir(parents=True)
+    (tmp_path / ".local/bin/uv").symlink_to(uv.find_uv_bin())
+    settings = {"PATH": str(only_another_python(tmp_path)), "HOME": str(tmp_path), "XDG_DATA_HOME": f"{tmp_path}/data"}
+    settings["UV_PYTHON_DOWNLOADS_JSON_URL"] = str(tmp_path / "downloads.json")
+    first = start(checkout, "echo", "up", **settings)
+    assert first.stdout == "['up']\n", first.stderr
+    assert "with uv" in first.stderr
+    assert (checkout / ".venv/bin/python").resolve().is_relative_to(tmp_path / "data")
+    shutil.rmtree(checkout / ".venv")
+    second = start(checkout, "echo", "up", **settings)
+    assert second.stdout == first.stdout, second.stderr
+    assert "with uv" not in second.stderr
+
+
+@pytest.mark.parametrize("is_own", [False, True])
+def test_an_environment_of_an_older_python_is_replaced_unless_the_user_made_it(checkout, is_own):
+    subprocess.run([device_python.find("3.13"), "-m", "venv", "--without-pip", checkout / ".venv"], check=True)
+    if not is_own:
+        shutil.copy(checkout / "requirements.lock", checkout / ".venv")
+    done = start(checkout, "echo", "up")
+    if is_own:
+        assert f"has no working Python {bootstrap.VERSION}; move it away" in error_line(done)
+    else:
+        assert done.stdout == "['up']\n", done.stderr
+    assert os.listdir(checkout / ".venv/lib") == ["python3.13" if is_own else f"python{bootstrap.VERSION}"]
 
 
 def test_a_checkout_that_cannot_be_written(checkout, tmp_path):

@@ -12,5 +12,4 @@ def container_platform() -> list[str]:
     """The options of `fleet wheels` that fit the containers. Skips the test if none can be created."""
     if testbed.own_cgroup() is None:
         pytest.skip("containers need root, namespaces and a writable cgroup2")
-    python = testbed.run("/usr/bin/python3", "--version").split()[1].rpartition(".")[0]
-    return ["--arch", os.uname().machine, "--python", python]
+    return ["--arch", os.uname().machine]

@@ -33,7 +33,7 @@ def copy_checkout(target: Path, *extra_folders: str) -> Path:
     for name in (*PACKAGES, "src", *extra_folders):
         # pytest's bytecode names the original files.
         shutil.copytree(ROOT / name, target / name, symlinks=True, ignore=shutil.ignore_patterns("*-pytest-*", "runs"))
-    for name in ("pyproject.toml", "README.md", "roamcast"):
+    for name in ("pyproject.toml", "README.md", "roamcast", ".python-version"):
         shutil.copy2(ROOT / name, target)
     return target
 

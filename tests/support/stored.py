@@ -34,7 +34,6 @@ def version_of(archive):
 def unpack(archive, folder):
     """Unpack an archive into `folder`, and return that."""
     with tarfile.open(archive) as packed:
-        packed.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python 3.11.2 has no filters
         packed.extractall(folder)
     return folder
 

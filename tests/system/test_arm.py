@@ -19,12 +19,12 @@ pytestmark = [pytest.mark.expensive, pytest.mark.needs(*arm_python.PROGRAMS)]
 NATIVE, ARM = range(2)  # the nodes' ids
 
 
-@pytest.fixture(scope="module", params=[("arm64", 12), ("armhf", 12), ("armhf", 13)], ids="{0[0]}-{0[1]}".format)
+@pytest.fixture(scope="module", params=["arm64", "armhf"])
 def pythons(request, tmp_path_factory) -> Path:
     """The folder with the commands of `arm_python.create`."""
-    architecture, release = request.param
+    architecture = request.param
     folder = tmp_path_factory.mktemp(architecture)
-    arm_python.create(folder, architecture, release)
+    arm_python.create(folder, architecture)
     program = "import os, sys; print(os.uname().machine, sys.maxsize.bit_length() + 1)"
     found = subprocess.check_output([folder / "python-base", "-c", program], text=True)
     assert found == {"arm64": "aarch64 64\n", "armhf": "armv7l 32\n"}[architecture]

@@ -42,7 +42,7 @@ def test_each_dependency_has_a_lower_bound():
 
 @pytest.fixture
 def python(tmp_path) -> Path:
-    """The interpreter of a new environment. For a recent Python, it has the lowest versions that have a wheel."""
+    """The interpreter of a new environment."""
     interpreter = tmp_path / "venv/bin/python"
     subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", tmp_path / "venv"], check=True)
     command = pip.command(interpreter, tmp_path)
@@ -50,7 +50,10 @@ def python(tmp_path) -> Path:
     options, settings = pip.uv_settings(pip.configuration(command, variables))
     install = [uv.find_uv_bin(), "pip", "install", "--no-cache", f"--python={interpreter}", *options]
     lowest = ["--resolution=lowest-direct", "--only-binary=:all:", "--no-binary=pyspark", *REQUIREMENTS]
-    for packages in (["pytest", "hypothesis"], ["--reinstall", *lowest]):  # pytest must not raise a version
+    for packages in (
+        ["pytest", "pytest-timeout", "hypothesis"],
+        ["--reinstall", *lowest],
+    ):  # pytest must not raise a version
         subprocess.run([*install, *packages], env=settings | variables, check=True)
     return interpreter
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import pages
+from tests.support.command import here
 from tests.support.machines import debian_root, virtual_machine
 from tests.support.machines.virtual_machine import VirtualMachine
 
@@ -56,7 +57,9 @@ def step(word: str) -> str:
 def create(folder: Path) -> None:
     """Write the disk of a Pi on which the node is installed. pip would take many minutes under emulation."""
     root = virtual_machine.create_root(folder, PACKAGES)
-    install = step("pip install").replace("sudo ", "").replace("apt install", "apt-get -y install")
+    assert here("fleet", "wheels", "--arch", "x86_64", cwd=root / debian_root.CHECKOUT).returncode == 0
+    install = step("pip install").replace("aarch64", "x86_64")
+    install = install.replace("sudo ", "").replace("apt install", "apt-get -y install")
     debian_root.run_in(root, "root", f"set -e\n{install}usermod -aG netdev user; chmod 700 /home/user")
     for name, text in {**FILES, "etc/roamcast/node.toml": dict(pages.files(GUIDE))["node.toml"]}.items():
         (root / name).write_text(text)

@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import re
 import sys
 import tempfile
 from collections.abc import Mapping
@@ -13,7 +14,8 @@ from typing import TYPE_CHECKING
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.commands.fleet import collect
 from roamcast.cli.console import hint, info, print_error, warn
-from roamcast.cli.errors import FAILED
+from roamcast.cli.errors import FAILED, UserError
+from roamcast.field.fleet import device_package
 
 if TYPE_CHECKING:
     from roamcast.field.fleet.config import Device, Fleet
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
 HELP = "deploy, start, watch, stop and collect a test on real devices, over SSH"
 VERBS = {
-    "wheels": "download the devices' dependencies, so that deploy needs no internet access",
+    "wheels": "download the devices' dependencies, and package Roamcast for them, so that they need no internet access",
     "deploy": "install Roamcast, the keys, the configuration and the services",
     "start": "start the radios, the nodes and the workload, now and after every reboot",
     "status": "show each device's neighbors, parent, counters and problems",
@@ -31,7 +33,6 @@ VERBS = {
     "collect": "merge the nodes' records, from the devices or from copies, into a run directory, and analyse it",
 }
 DEBIAN_ARCHITECTURES = {"arm64": "aarch64", "armhf": "armv7l", "amd64": "x86_64"}
-PYTHONS = ("3.11", "3.13")  # of Raspberry Pi OS 12 and 13
 
 
 class Arguments(collect.Arguments):
@@ -61,7 +62,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         add_verbosity(verb)
     verbs["wheels"].add_argument("--arch", default="aarch64", help="the devices' architecture (default: aarch64)")
     verbs["wheels"].add_argument(
-        "--python", action="append", metavar="VERSION", help=f"the devices' Python (default: {' and '.join(PYTHONS)})"
+        "--python", action="append", metavar="VERSION", help=f"the devices' Python (default: {device_package.PYTHON})"
     )
     verbs["status"].add_argument("--json", action="store_true", help="print one JSON object per device")
     collect.add_arguments(verbs["collect"])
@@ -94,10 +95,19 @@ def run(args: Arguments) -> int:
 def _wheels(args: Arguments, folder: Path) -> None:
     from roamcast.field.fleet.wheelhouse import Platform, wheels
 
-    for python in args.python or PYTHONS:
+    pythons = args.python or [device_package.PYTHON]
+    for python in pythons:
+        if _version(python) < _version(device_package.PYTHON):
+            raise UserError(f"--python: found {python}; devices need {device_package.PYTHON}, as in Raspberry Pi OS 13")
+    for python in pythons:
         platform = Platform(DEBIAN_ARCHITECTURES.get(args.arch, args.arch), python)
         _download_wheels(folder, platform)
         print(f"{folder / str(platform)}: {len(wheels(folder, platform))} wheels")
+    print(f"{device_package.write(folder)}: Roamcast for a device that you install by hand")
+
+
+def _version(text: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", text)]
 
 
 def _download_wheels(folder: Path, platform: Platform) -> None:

@@ -47,10 +47,8 @@ def require_library() -> None:
 @lru_cache(maxsize=MAX_KEYS)
 def public_key(private: bytes) -> bytes:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-    # Debian 12's package, which 32-bit devices use, is too old for `public_bytes_raw`.
-    return Ed25519PrivateKey.from_private_bytes(private).public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
+    return Ed25519PrivateKey.from_private_bytes(private).public_key().public_bytes_raw()
 
 
 def signer(private: bytes) -> Callable[[bytes], bytes]:

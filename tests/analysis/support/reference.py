@@ -25,7 +25,6 @@ NAMES = ("churn", "field", "flood", "order", "corrupted", "roaming")
 def extract(name: str, folder: Path) -> Path:
     """Unpack one run into `folder`, and return its directory."""
     with tarfile.open(ARCHIVE) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # missing in Debian 12
         archive.extractall(folder, (member for member in archive if member.name.startswith(name)))
     return folder / name
 

@@ -1,4 +1,4 @@
-"""The README's two commands on a minimal Debian that has only `python3` added."""
+"""The README's two commands on a minimal Debian that has been given only the project's Python."""
 
 import os
 import re
@@ -28,7 +28,7 @@ def root(release: int, tmp_path: Path) -> Iterator[Path]:
     """A fresh root of a Debian release, with a checkout and the account `user`, and without package lists."""
     root = tmp_path / "root"
     try:
-        create(root, release, ["python3"])
+        create(root, release, [])
         yield root
     finally:
         subprocess.run(["rm", "-rf", "--one-file-system", root], check=True)

@@ -4,17 +4,18 @@ import base64
 import subprocess
 import zipfile
 from dataclasses import replace
+from importlib import metadata
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from roamcast.field.fleet import FleetError, bundle, operations, wheelhouse
+from roamcast.field.fleet import FleetError, bundle, device_package, operations, wheelhouse
 from roamcast.field.fleet.wheelhouse import Platform
 from tests.field.fleet.scripted import ScriptedConnection, ScriptedSession, device_state
 from tests.support.inputs.fleet_file import small
 
-PI, OLD_PI = Platform("aarch64", "3.11"), Platform("armv7l", "3.11")
+PI, OLD_PI = Platform("aarch64", "3.13"), Platform("armv7l", "3.13")
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +30,7 @@ def answers(platform=PI, changes=False, **state):
 
 
 def test_only_what_differs_is_installed_or_configured(fleet, monkeypatch):
-    monkeypatch.setattr(wheelhouse, "source_archive", lambda: b"source")
+    monkeypatch.setattr(device_package, "wheel", lambda: b"source")
     downloads = []
     session = ScriptedSession(fleet, answers(), answers(release="other"))
     assert list(operations.deploy(session, downloads.append).values()) == ["up to date", f"installed for {PI}"]
@@ -67,14 +68,14 @@ def test_the_radio_is_checked_first_and_a_changed_manager_is_a_change(fleet, man
 def test_a_32_bit_system_takes_cryptography_from_debian():
     names = [{pin.partition("==")[0] for pin in wheelhouse.requirements(platform)} for platform in (PI, OLD_PI)]
     assert names == [{"trio", "anyio", "cbor2", "cryptography", "paho-mqtt"}, {"trio", "anyio", "cbor2", "paho-mqtt"}]
-    assert "cbor2==6.4.0" in wheelhouse.requirements(OLD_PI)
+    assert f"cbor2=={metadata.version('cbor2')}" in wheelhouse.requirements(OLD_PI)
 
 
 def test_a_download_adds_what_the_devices_python_needs_and_replaces_only_older_wheels(tmp_path, monkeypatch):
     def pip(command, **options):
         commands.append(command)
         folder = next(word for word in command if word.startswith("--dest=")).removeprefix("--dest=")
-        needs = 'Requires-Dist: backport>=1; python_version < "3.12"\nRequires-Dist: colors; sys_platform == "win32"\n'
+        needs = 'Requires-Dist: backport>=1; python_version < "3.14"\nRequires-Dist: colors; sys_platform == "win32"\n'
         for name, text in [("trio", needs)] + [("backport", "")] * ("backport>=1" in command):
             with zipfile.ZipFile(Path(folder, f"{name}-2-py3-none-any.whl"), "w") as wheel:
                 wheel.writestr(f"{name}-2.dist-info/METADATA", f"Name: {name}\nVersion: 2\n{text}")
@@ -82,9 +83,9 @@ def test_a_download_adds_what_the_devices_python_needs_and_replaces_only_older_w
 
     commands = []
     monkeypatch.setattr(wheelhouse, "subprocess", SimpleNamespace(run=pip))
-    (tmp_path / "aarch64-python3.11").mkdir()
+    (tmp_path / "aarch64-python3.13").mkdir()
     for name in ("trio", "trio_extra"):
-        (tmp_path / f"aarch64-python3.11/{name}-1-py3-none-any.whl").write_text(name)
+        (tmp_path / f"aarch64-python3.13/{name}-1-py3-none-any.whl").write_text(name)
     before = wheelhouse.release_name(wheelhouse.wheels(tmp_path, PI))
     wheelhouse.download(tmp_path, PI, ["pip"], {})
     wheels = wheelhouse.wheels(tmp_path, PI)
@@ -92,4 +93,4 @@ def test_a_download_adds_what_the_devices_python_needs_and_replaces_only_older_w
     assert names == ["backport-2", "trio-2", "trio_extra-1"]
     assert wheelhouse.release_name(wheels) != before
     assert len(commands) == 2
-    assert {"--only-binary=:all:", "--python-version=3.11", "--platform=manylinux_2_36_aarch64"} <= set(commands[0])
+    assert {"--only-binary=:all:", "--python-version=3.13", "--platform=manylinux_2_36_aarch64"} <= set(commands[0])

@@ -5,7 +5,7 @@ import zipfile
 
 import pytest
 
-from roamcast.field.fleet import wheelhouse
+from roamcast.field.fleet import device_package, wheelhouse
 from tests.support import pages
 from tests.support.command import here
 from tests.support.machines import testbed
@@ -18,21 +18,20 @@ def fleet_file(tmp_path):
 
 
 @pytest.mark.expensive
-def test_the_default_wheels_fit_both_releases_of_raspberry_pi_os(tmp_path):
+def test_the_default_wheels_fit_raspberry_pi_os(tmp_path):
     result = here("fleet", "wheels", "fleet.toml", cwd=tmp_path)
     assert result.returncode == 0, result.stderr
-    for minor in (11, 13):
-        names = {path.name.partition("-")[0]: path.name for path in tmp_path.glob(f"wheelhouse/aarch64-*3.{minor}/*")}
-        assert names.keys() >= {"trio", "anyio", "attrs", "cbor2", "cryptography", "paho_mqtt"}
-        assert all(name.endswith(("-any.whl", "_aarch64.whl")) for name in names.values())
-        assert f"cp3{minor}" in names["cffi"]
+    names = {path.name.partition("-")[0]: path.name for path in tmp_path.glob("wheelhouse/aarch64-python3.13/*")}
+    assert names.keys() >= {"trio", "anyio", "attrs", "cbor2", "cryptography", "paho_mqtt"}
+    assert all(name.endswith(("-any.whl", "_aarch64.whl")) for name in names.values())
+    assert "cp313" in names["cffi"]
 
 
 @pytest.mark.expensive
 def test_wheels_for_a_32_bit_system(tmp_path):
-    result = here("fleet", "wheels", "fleet.toml", "--arch", "armhf", "--python", "3.11", cwd=tmp_path)
+    result = here("fleet", "wheels", "fleet.toml", "--arch", "armhf", cwd=tmp_path)
     assert result.returncode == 0, result.stderr
-    assert list(tmp_path.glob("wheelhouse/armv7l-python3.11/cbor2-*_armv7l.whl"))
+    assert list(tmp_path.glob("wheelhouse/armv7l-python3.13/cbor2-*_armv7l.whl"))
 
 
 def test_armv6_is_refused_before_any_download(tmp_path):
@@ -40,6 +39,13 @@ def test_armv6_is_refused_before_any_download(tmp_path):
     assert result.returncode == 2
     assert "no wheel for ARMv6" in result.stderr
     assert "downloading" not in result.stderr
+
+
+def test_the_python_of_raspberry_pi_os_12_is_refused_before_any_download(tmp_path):
+    result = here("fleet", "wheels", "fleet.toml", "--python", "3.13", "--python", "3.11", cwd=tmp_path)
+    assert result.returncode == 2
+    assert "found 3.11; devices need 3.13" in result.stderr
+    assert not (tmp_path / "wheelhouse").exists()
 
 
 def write_wheel(folder, name, version, *requirements):
@@ -68,10 +74,4 @@ def test_the_wheels_follow_the_python_of_the_device(tmp_path, monkeypatch):
     assert result.returncode == 0, result.stderr
     found = [path.name.removesuffix("-py3-none-any.whl") for path in tmp_path.glob("wheelhouse/*/*")]
     assert sorted(found) == ["anyio-1.0", "back_port-1.0", "shared-1.0"]
-
-
-def test_a_device_gets_the_code_with_the_nodes_data_files_and_nothing_else():
-    names = {name.removeprefix("roamcast/") for name in wheelhouse._sources()}
-    needed = "toml_file.py migrations/fleet.py cli/main.py field/fleet/device/player.py emulation/linux/kernel.py"
-    assert {*needed.split(), "node/schema/messages.toml", "node/host/roamcast.service"} <= names
-    assert {name.partition("/")[0] for name in names if not name.endswith(".py")} == {"node"}
+    assert (tmp_path / "wheelhouse" / device_package.NAME).read_bytes() == device_package.wheel()

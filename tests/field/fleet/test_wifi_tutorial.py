@@ -14,19 +14,18 @@ import pytest
 from tests.field.fleet import wifi_tutorial
 from tests.support import guest, pages
 from tests.support.command import here
-from tests.support.machines import radio_testbed, testbed
+from tests.support.machines import device_system, testbed
 
-pytestmark = [pytest.mark.wifi, pytest.mark.needs(*testbed.PROGRAMS, "iw", "apt-get")]
+pytestmark = [pytest.mark.wifi, pytest.mark.needs(*testbed.PROGRAMS, "iw", "hostapd")]
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory) -> Path:
     folder = tmp_path_factory.mktemp("wifi")
-    radio_testbed.unpack_packages(folder / "packages")
+    (folder / "system").symlink_to(device_system.make())
     for name, text in pages.files(testbed.TUTORIAL):
         (folder / name).write_text(text)
-    python = testbed.run("/usr/bin/python3", "--version").split()[1].rpartition(".")[0]
-    result = here("fleet", "wheels", "fleet.toml", "--arch", os.uname().machine, "--python", python, cwd=folder)
+    result = here("fleet", "wheels", "fleet.toml", "--arch", os.uname().machine, cwd=folder)
     assert result.returncode == 0, result.stderr
     command = sys.executable, "-m", wifi_tutorial.__name__
     result = guest.roamcast(folder, "guest", "run", "--", *command, timeout=2 * guest.TIMEOUT)

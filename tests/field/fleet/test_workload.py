@@ -10,7 +10,7 @@ from roamcast import Client, topologies
 from roamcast.emulation.workload.plan import all_events
 from roamcast.field.fleet import workload
 from roamcast.field.fleet.device import agent, player
-from tests.field.fleet.scripted import LaptopTime
+from tests.field.fleet.laptop_time import LaptopTime
 from tests.support.inputs import walks
 from tests.support.runs import LIBRARY
 

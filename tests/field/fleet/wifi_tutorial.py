@@ -137,7 +137,7 @@ class Tester:
 
 
 def main(out: Path) -> None:
-    with RadioBed(Path("/run/bed"), 3, out / "packages", cabled={0}) as bed:
+    with RadioBed(Path("/run/bed"), 3, out / "system", cabled={0}) as bed:
         os.environ["PATH"] = bed.environment["PATH"]
         (bed.folder / "wheelhouse").symlink_to(out / "wheelhouse")
         tester = Tester(bed, out)

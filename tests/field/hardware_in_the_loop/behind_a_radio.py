@@ -35,7 +35,7 @@ RUNS = {
 
 def main(out: Path) -> None:
     observed = {}
-    with RadioBed(Path("/run/bed"), 2, out / "packages", cabled={0}) as bed:
+    with RadioBed(Path("/run/bed"), 2, out / "system", cabled={0}) as bed:
         (bed.folder / "wheelhouse").symlink_to(out / "wheelhouse")
         make_radios(1)
         [phy] = os.listdir("/sys/class/ieee80211")

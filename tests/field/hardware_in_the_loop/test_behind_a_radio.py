@@ -11,17 +11,16 @@ import pytest
 from tests.field.hardware_in_the_loop import behind_a_radio
 from tests.support import guest, roaming_device, runs
 from tests.support.command import here
-from tests.support.machines import loop_bed, radio_testbed, testbed
+from tests.support.machines import device_system, loop_bed, testbed
 
-pytestmark = [pytest.mark.wifi, pytest.mark.needs(*testbed.PROGRAMS, "iw", "apt-get")]
+pytestmark = [pytest.mark.wifi, pytest.mark.needs(*testbed.PROGRAMS, "iw", "hostapd")]
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory) -> Path:
     folder = tmp_path_factory.mktemp("radio")
-    radio_testbed.unpack_packages(folder / "packages")
-    python = testbed.run("/usr/bin/python3", "--version").split()[1].rpartition(".")[0]
-    result = here("fleet", "wheels", "--arch", os.uname().machine, "--python", python, cwd=folder)
+    (folder / "system").symlink_to(device_system.make())
+    result = here("fleet", "wheels", "--arch", os.uname().machine, cwd=folder)
     assert result.returncode == 0, result.stderr
     command = sys.executable, "-m", behind_a_radio.__name__
     result = guest.roamcast(folder, "guest", "run", "--", *command, timeout=2 * guest.TIMEOUT)

@@ -9,7 +9,7 @@ import pytest
 from roamcast.field.fleet import Unreachable
 from roamcast.field.hardware_in_the_loop import monitor
 from roamcast.field.hardware_in_the_loop.monitor import Sample, node_clock
-from tests.field.fleet.scripted import LaptopTime
+from tests.field.fleet.laptop_time import LaptopTime
 
 BEGAN = 500.0  # s on the laptop's clock
 

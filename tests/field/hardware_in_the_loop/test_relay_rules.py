@@ -6,7 +6,8 @@ from types import SimpleNamespace
 
 from roamcast.emulation.devices import device_key
 from roamcast.field.hardware_in_the_loop import relay
-from tests.field.fleet.scripted import LaptopTime, ScriptedConnection
+from tests.field.fleet.laptop_time import LaptopTime
+from tests.field.fleet.scripted import ScriptedConnection
 from tests.support.plans import chain_plan
 
 BEGAN = 4900.0

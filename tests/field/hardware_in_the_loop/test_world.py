@@ -9,7 +9,8 @@ import pytest
 from roamcast.emulation.worlds.base import Refusal, WorldError
 from roamcast.field.fleet import FleetError, Unreachable, start_plan
 from roamcast.field.hardware_in_the_loop import link, monitor, world
-from tests.field.fleet.scripted import UNIX_OFFSET, LaptopTime, ScriptedConnection, device_state
+from tests.field.fleet.laptop_time import UNIX_OFFSET, LaptopTime
+from tests.field.fleet.scripted import ScriptedConnection, device_state
 from tests.support.inputs.field_logs import delivery, line_of, node_records, record, with_checksums, with_records
 from tests.support.inputs.field_logs import written as written_records
 from tests.support.inputs.scenarios import chain

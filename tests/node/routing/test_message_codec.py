@@ -26,6 +26,15 @@ SAMPLE = Everything(-3, {7: 0.5}, (EventId(1, 2, 3),), (parse('x > 1 and y in ["
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=2) | st.binary(max_size=2)
 
 
+def test_a_field_may_name_a_type_alias():
+    type Route = tuple[int, ...]
+
+    class Request(NamedTuple):
+        routes: dict[str, Route]
+
+    assert message_codec.decode(Request, message_codec.encode(Request({"a": [1, 2]}))) == Request({"a": (1, 2)})
+
+
 def test_a_message_arrives_equal_and_immutable():
     decoded = message_codec.decode(Everything, message_codec.encode(SAMPLE._replace(events=[(1, 2, 3)])))
     assert decoded == SAMPLE

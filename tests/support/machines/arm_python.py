@@ -1,8 +1,8 @@
-"""Debian's Python for a Raspberry Pi under qemu-user, with the wheels that `fleet wheels` downloads for it.
+"""Debian 13's Python for a Raspberry Pi under qemu-user, with the wheels that `fleet wheels` downloads for it.
 
 To run any of the node's tests there:
 
-    PYTHONPATH=src .venv/bin/python -m tests.support.machines.arm_python armhf 13 FOLDER
+    PYTHONPATH=src .venv/bin/python -m tests.support.machines.arm_python armhf FOLDER
     FOLDER/python-test -m pytest tests/node/recovery/durable
 """
 
@@ -17,30 +17,26 @@ from pathlib import Path
 
 from roamcast.cli.bootstrap import pip
 from roamcast.cli.commands.fleet import DEBIAN_ARCHITECTURES
-from roamcast.field.fleet import wheelhouse
+from roamcast.field.fleet import device_package, wheelhouse
 from tests.support.machines import debian_root
 from tests.support.machines.mounts import ROOT
 
 PROGRAMS = ("qemu-aarch64", "qemu-arm", "mmdebstrap")
 EMULATORS = {"arm64": ["qemu-aarch64", "-cpu", "cortex-a72"], "armhf": ["qemu-arm", "-cpu", "cortex-a7"]}
-PYTHONS = {12: "3.11", 13: "3.13"}  # by Debian release
 EXTRA_WHEELS = ("cryptography", "cffi", "pycparser", "paho_mqtt")
-TEST_PACKAGES = ("pytest", "hypothesis", "pydantic")
+TEST_PACKAGES = ("pytest", "pytest-timeout", "hypothesis", "pydantic")
 
 
-def create(folder: Path, architecture: str, release: int) -> None:
+def create(folder: Path, architecture: str) -> None:
     """Write three commands into `folder`, which start Python with different packages.
 
     `python-base` has the base install, `python-extras` all that a fleet's device has, and `python-test` pytest too.
     """
     root = folder / "root"
-    platform = wheelhouse.Platform(DEBIAN_ARCHITECTURES[architecture], PYTHONS[release])
+    platform = wheelhouse.Platform(DEBIAN_ARCHITECTURES[architecture], device_package.PYTHON)
     packages = ["python3", *(["python3-cryptography"] if architecture == "armhf" else [])]
-    debian_root.extract(root, release, architecture, packages)
+    debian_root.extract(root, 13, architecture, packages)
     _install_wheels(folder, platform)
-    if platform.python == "{}.{}".format(*sys.version_info):  # bytecode is portable, and emulated compiling is slow
-        skipped = "/(_tests|extra|encodings|lexers)/"
-        subprocess.run([sys.executable, "-m", "compileall", "-qq", "-x", skipped, folder, ROOT / "src/roamcast/node"])
     program, *options = EMULATORS[architecture]
     emulator = shlex.join([shutil.which(program), *options, "-L", str(root)])  # some tests change PATH
     path = [ROOT / "src", ROOT]
@@ -74,4 +70,4 @@ def _install_wheels(folder: Path, platform: wheelhouse.Platform) -> None:
 
 
 if __name__ == "__main__":
-    create(Path(sys.argv[3]).absolute(), sys.argv[1], int(sys.argv[2]))
+    create(Path(sys.argv[2]).absolute(), sys.argv[1])

@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -69,11 +70,28 @@ def copy_clone(target: Path) -> None:
 
 
 def create(root: Path, release: int, packages: Iterable[str]) -> None:
-    """Make a minimal root with these packages, a checkout and the account `user`, and without package lists."""
+    """Make a root as `bootstrap` does, and add the project's Python and a checkout."""
+    bootstrap(root, release, packages)
+    copy_network_settings(root)
+    copy_python(root)
+    copy_clone(root / CHECKOUT)
+
+
+def copy_python(root: Path) -> None:
+    """Give the root this Python, as pythonX.Y on its PATH. Skips the test unless it has a folder of its own."""
+    if sys.base_prefix in ("/usr", "/usr/local"):
+        pytest.skip("needs a portable Python, such as uv's")
+    name = f"python{sysconfig.get_python_version()}"
+    shutil.copytree(sys.base_prefix, root / "opt" / name, symlinks=True)
+    (root / "usr/bin" / name).symlink_to(f"/opt/{name}/bin/{name}")
+
+
+def bootstrap(root: Path, release: int, packages: Iterable[str]) -> None:
+    """Make a minimal root with these packages and the account `user`, and without package lists."""
     command = own_mounts(
         'exec mmdebstrap "$@"',
         "--variant=minbase",
-        f"--include={','.join(packages)}",
+        *(f"--include={package}" for package in packages),
         "--dpkgopt=force-unsafe-io",
         _proxy_option(root),
         '--customize-hook=chroot "$1" useradd --create-home --shell /bin/bash user',
@@ -82,8 +100,6 @@ def create(root: Path, release: int, packages: Iterable[str]) -> None:
         debian_mirror(),
     )
     subprocess.run(command, stdin=subprocess.DEVNULL, check=True)
-    copy_network_settings(root)
-    copy_clone(root / CHECKOUT)
 
 
 def extract(root: Path, release: int, architecture: str, packages: Iterable[str]) -> None:

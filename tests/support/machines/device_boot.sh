@@ -1,12 +1,12 @@
 #!/bin/sh
 # Boots the folder $1 as a container. testbed.py runs this as the first process of new namespaces.
-# The container shares this machine's /usr, read-only, but none of its units, and cannot change its kernel or clock.
+# The container has the /usr of the root $2, read-only, but none of its units, and cannot change the kernel or the clock.
 set -eu
 [ $$ = 1 ]
 mount --bind "$1" "$1"
 mount -o remount,bind,suid,exec "$1"
 cd "$1"
-mount --bind -o ro /usr usr
+mount --bind -o ro "$2/usr" usr
 mount --bind local usr/local
 for hidden in usr/lib/systemd/system usr/lib/systemd/system-*generators usr/lib/python3*/ensurepip; do
     if [ -d "$hidden" ]; then mount -t tmpfs -o ro none "$hidden"; fi

@@ -1,10 +1,9 @@
 """The containers of testbed.py with 802.11 radios and NetworkManager, and an access point on the laptop.
 
-This runs only in the guest. The packages are unpacked, never installed, so they cannot touch this machine's network.
+This runs only in the guest. `system` is the root of `device_system.make`.
 """
 
 import os
-import re
 import struct
 import subprocess
 import time
@@ -15,10 +14,8 @@ from tests.emulation.worlds.hwsim.field import make_radios
 from tests.support.machines import testbed
 from tests.support.machines.testbed import run
 
-PACKAGES = ("network-manager", "wpasupplicant", "hostapd", "dbus", "wireless-regdb")
 UNITS = ("dbus.service", "dbus.socket", "NetworkManager.service", "wpa_supplicant.service")
 RFKILL_OP_CHANGE = 2  # linux/rfkill.h
-POLICY = "etc/dbus-1/system.d/wpa_supplicant.conf"  # later releases have it in /usr
 ACCESS_POINT = """\
 interface=wlan0
 bridge=switch
@@ -44,37 +41,22 @@ address1={address}
 """
 
 
-def unpack_packages(folder: Path) -> None:
-    """Download those of PACKAGES and their dependencies that are not installed, and unpack them. Needs the network."""
-    (folder / "usr").mkdir(parents=True)
-    plan = run("apt-get", "install", "--simulate", "--no-install-recommends", *PACKAGES)
-    if missing := set(re.findall(r"(?m)^Inst (\S+) \(", plan)) - {"udev"}:
-        run("env", "-C", folder, "apt-get", "download", *missing)
-    for package in folder.glob("*.deb"):
-        run("dpkg-deb", "--extract", package, folder)
-    for name in ("bin", "sbin", "lib"):
-        if (folder / name).exists():
-            run("cp", "-a", folder / name, folder / "usr")
-
-
 class RadioBed(testbed.Bed):
     """The devices in `cabled` have a cable. The others have only Wi-Fi, and a profile for the access point."""
 
     has_radios = True
 
-    def __init__(self, folder: Path, count: int, packages: Path, cabled: Collection[int]) -> None:
+    def __init__(self, folder: Path, count: int, system: Path, cabled: Collection[int]) -> None:
         assert os.uname().nodename == "guest"
         self._cabled = cabled
-        self._policies = [*Path("/").glob(POLICY), *packages.glob(POLICY)][:1]
         time.sleep(2)  # NetworkManager does not expect to start in the kernel's first second
         run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
-        run("mount", "-t", "overlay", "none", "-o", f"lowerdir={packages}/usr:/usr", "/usr")
-        database = next(Path("/usr/lib/firmware").glob("regulatory.db-*"))
+        database = next(system.glob("usr/lib/firmware/regulatory.db-*"))
         Path("/run/regulatory.db").write_bytes(database.read_bytes())
         Path("/sys/module/firmware_class/parameters/path").write_text("/run")
         run("iw", "reg", "reload")
         make_radios(count + 1)
-        super().__init__(folder, count)
+        super().__init__(folder, count, system)
         self._move_radio(count, self.namespace)
         (folder / "hostapd.conf").write_text(ACCESS_POINT)
         command = ["ip", "netns", "exec", self.namespace, "hostapd", folder / "hostapd.conf"]
@@ -109,10 +91,10 @@ class RadioBed(testbed.Bed):
         self._add_namespace(device.namespace)
         self._move_radio(device.number, device.namespace)
         (device.root / "var/run").symlink_to("/run")
+        units = self.system / "usr/lib/systemd/system"
         additions = {
-            **{f"local/lib/systemd/system/{unit}": Path("/usr/lib/systemd/system", unit).read_text() for unit in UNITS},
+            **{f"local/lib/systemd/system/{unit}": (units / unit).read_text() for unit in UNITS},
             "etc/systemd/system/multi-user.target": f"Wants={' '.join(UNITS)}\n",
-            **{POLICY: path.read_text() for path in self._policies},
             "etc/passwd": "messagebus:x:110:65534::/:/bin/false\n",
             "etc/NetworkManager/NetworkManager.conf": "[keyfile]\nunmanaged-devices=interface-name:eth0\n",
         }

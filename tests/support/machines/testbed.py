@@ -28,8 +28,9 @@ import numpy as np
 from roamcast.emulation.linux import kernel
 from tests.support import gpsd, pages
 from tests.support.command import MACOS_ENVIRONMENT
+from tests.support.machines import device_system
 
-PROGRAMS = ("ip", "ssh", "sshd", "sudo", "systemctl")
+PROGRAMS = ("ip", "ssh", "mmdebstrap")
 TUTORIAL = "tutorials/field-test.md"
 RANGE = 100.0  # m
 SERVICES = {
@@ -110,13 +111,16 @@ class Device:
             (self.root / "etc" / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / "etc" / name).write_text(text)
         for unit in ("systemd-journald.service", "systemd-journald.socket", "systemd-journald-dev-log.socket"):
-            shutil.copy(f"/lib/systemd/system/{unit}", self.root / "etc/systemd/system")
-        shutil.copy("/etc/ld.so.cache", self.root / "etc")
+            shutil.copy(bed.system / "usr/lib/systemd/system" / unit, self.root / "etc/systemd/system")
+        shutil.copy(bed.system / "etc/ld.so.cache", self.root / "etc")
         self.new_host_key()
 
     def new_host_key(self) -> None:
         (self.root / "etc/ssh/host_key").unlink(missing_ok=True)
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.root / "etc/ssh/host_key")
+        if self.pid:  # sshd reads its key only once
+            self.shell("systemctl restart ssh")
+            self._wait_for_sshd()
 
     def power_on(self) -> None:
         self._cgroup.mkdir()
@@ -128,9 +132,14 @@ class Device:
         )
         boot = Path(__file__).with_name("device_boot.sh")
         self._process = subprocess.Popen(
-            ["sh", "-c", script, self._cgroup, boot, self.root], stdin=subprocess.DEVNULL, start_new_session=True
+            ["sh", "-c", script, self._cgroup, boot, self.root, self._bed.system],
+            stdin=subprocess.DEVNULL,
+            start_new_session=True,
         )
         self.pid = self._process.pid
+        self._wait_for_sshd()
+
+    def _wait_for_sshd(self) -> None:
         wait_for(lambda: ":0016 00000000:0000 0A" in self._sockets())
 
     def _sockets(self) -> str:
@@ -170,8 +179,9 @@ class Bed(ExitStack):
 
     has_radios = False  # a TAP device has no ad hoc mode
 
-    def __init__(self, folder: Path, count: int) -> None:
+    def __init__(self, folder: Path, count: int, system: Path | None = None) -> None:
         super().__init__()
+        self.system = system or device_system.find()
         self.folder = folder.resolve()
         self.namespace = f"roamcast-{os.getpid()}-{os.urandom(2).hex()}"
         self.environment = MACOS_ENVIRONMENT | {"PATH": f"{self.folder}/ssh:{os.environ['PATH']}"}

@@ -44,8 +44,11 @@ _IMPORTS = (
 def platform() -> list[str]:
     """Return Python's architecture, which may differ from the kernel's, and its version."""
     version = ".".join(map(str, sys.version_info[:2]))
-    if sys.hexversion < 0x030B0000:
-        raise AgentError(f"found Python {version}, but 3.11 is needed; use Raspberry Pi OS 12 (Bookworm) or later")
+    if sys.hexversion < 0x030D0000:
+        raise AgentError(
+            f"found Python {version}, but 3.13 is needed; save the device's records with `roamcast fleet collect`, "
+            "and then write Raspberry Pi OS 13 (Trixie) to its card"
+        )
     machine = (sysconfig.get_config_var("MULTIARCH") or os.uname().machine).partition("-")[0]
     if machine == "arm":
         machine = "armv6l" if os.uname().machine == "armv6l" else "armv7l"

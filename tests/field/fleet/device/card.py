@@ -9,15 +9,16 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
-from roamcast.field.fleet import device, ssh
-from tests.field.fleet.scripted import LaptopTime
+from roamcast.field.fleet import device
+from roamcast.field.fleet.device import agent as real_agent
+from tests.field.fleet.laptop_time import LaptopTime
 
 RUNNING = "SubState=running\nJob=\nNRestarts=0\nExecMainStartTimestampMonotonic=0"
 
 
 def separate_agent(root, monkeypatch):
     """Return a separate copy of the agent's package, whose files lie below `root`."""
-    name = ssh.agent.__name__
+    name = real_agent.__name__
     monkeypatch.setenv("ROAMCAST_DEVICE_ROOT", str(root))
     monkeypatch.setattr(device, "agent", device.agent)  # the import replaces it
     for module in [module for module in sys.modules if module.startswith(name)]:

@@ -10,7 +10,8 @@ import pytest
 
 from roamcast.field.fleet import device, ssh
 from tests.field.fleet.device.card import separate_agent
-from tests.field.fleet.scripted import RUN_ID, UNIX_OFFSET, LaptopTime
+from tests.field.fleet.laptop_time import UNIX_OFFSET, LaptopTime
+from tests.field.fleet.scripted import RUN_ID
 
 
 @pytest.fixture

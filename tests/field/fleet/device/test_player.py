@@ -8,7 +8,7 @@ import pytest
 from roamcast.field.fleet.device import agent, player
 from roamcast.node.client import ClientError
 from roamcast.node.client.errors import CheckpointError
-from tests.field.fleet.scripted import LaptopTime
+from tests.field.fleet.laptop_time import LaptopTime
 
 ZERO = 4990.0  # The scenario's time 0 on the device's monotonic clock, which shows 5000.
 CALLS = [

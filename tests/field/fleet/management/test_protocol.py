@@ -22,7 +22,7 @@ from roamcast.field.fleet.management.store import CommandStore
 from roamcast.node.link.auth import signing
 from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.schema import encryption
-from tests.field.fleet.scripted import UNIX_OFFSET, LaptopTime
+from tests.field.fleet.laptop_time import UNIX_OFFSET, LaptopTime
 from tests.support.trio_tests import trio_test
 
 KEYS = Keyring((Key(0, b"g" * 32),), 0)

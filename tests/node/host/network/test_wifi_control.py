@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node.host.network import network_manager, wifi_control
 from roamcast.node.host.network.wifi_setup import WirelessError
-from tests.field.fleet.scripted import LaptopTime
+from tests.field.fleet.laptop_time import LaptopTime
 from tests.node.support.host.iw_output import HWSIM, MANET, PHY, REG
 
 TAKE = [

@@ -37,11 +37,11 @@ def test_the_platform_is_that_of_python_not_of_the_kernel(card, multiarch, kerne
     software = card.agent.software
     software.sysconfig = SimpleNamespace(get_config_var={"MULTIARCH": multiarch}.get)
     software.os = SimpleNamespace(uname=lambda: SimpleNamespace(machine=kernel))
-    software.sys = SimpleNamespace(version_info=(3, 11, 0), hexversion=0x030B00F0)
+    software.sys = SimpleNamespace(version_info=(3, 13, 0), hexversion=0x030D00F0)
     software.importlib = SimpleNamespace(util=SimpleNamespace(find_spec=str))
-    assert card.agent.platform() == [machine, "3.11"]
-    software.sys = SimpleNamespace(version_info=(3, 10, 9), hexversion=0x030A09F0)
-    with pytest.raises(card.agent.system.AgentError, match="found Python 3.10"):
+    assert card.agent.platform() == [machine, "3.13"]
+    software.sys = SimpleNamespace(version_info=(3, 12, 9), hexversion=0x030C09F0)
+    with pytest.raises(card.agent.system.AgentError, match="found Python 3.12.*fleet collect.*Pi OS 13"):
         card.agent.platform()
 
 
