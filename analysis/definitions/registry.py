@@ -111,8 +111,8 @@ def of[F](facts: type[F], function: Callable[[F], float]) -> Formula:
 def of_records(kind: str, function: Callable[[pd.DataFrame], float]) -> Formula:
     """Return the formula that applies `function` to the records of one kind that were written in the measured window.
 
-    The DataFrame has the columns `t` (s), `node` and the kind's fields, and may be empty. A null number is NaN.
-    Raises ValueError for an unknown kind.
+    The DataFrame has the columns `t` (s), `node` and the kind's fields, and may be empty. A null number is NaN, and a
+    null text is None. Raises ValueError for an unknown kind.
     """
     if kind not in records():
         raise ValueError(f"found {kind!r}, which is not a kind of record; see the reference of records")

@@ -135,13 +135,19 @@ def _concat(summaries: Sequence[Summaries], name: str) -> pd.DataFrame:
 
 
 def to_frame(table: pa.Table) -> pd.DataFrame:
-    """Convert records to pandas. `line` becomes a sortable tuple, and other nested values become lists and dicts."""
+    """Convert records to pandas. `line` becomes a sortable tuple, and other nested values become lists and dicts.
+
+    A missing number is NaN, and any other missing value is None.
+    """
     columns = {}
     for name, column in zip(table.column_names, table.columns, strict=True):
         if name == "line":
             columns[name] = list(zip(*(field.to_numpy().tolist() for field in column.flatten()), strict=True))
-        else:
-            columns[name] = column.to_pylist() if pa.types.is_nested(column.type) else column.to_numpy()
+        elif pa.types.is_nested(column.type):
+            columns[name] = column.to_pylist()
+        else:  # with pandas' own type for text, a missing one would be NaN, which counts as true
+            values = column.to_numpy()
+            columns[name] = pd.Series(values, dtype=values.dtype)
     return pd.DataFrame(columns)
 
 

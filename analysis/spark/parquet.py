@@ -11,17 +11,16 @@ from pyspark.sql.pandas.types import from_arrow_schema
 
 from roamcast.analysis.io.filesystem import AnyPath, RemotePath, to_spark
 from roamcast.analysis.io.warehouse import RunTables, Slice, conform, read_batches
-from roamcast.analysis.spark import versions
 from roamcast.analysis.spark.session import parallelism
 from roamcast.migrations.tables import is_earlier
 
 
 def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
     """Return a small table as a DataFrame."""
-    if versions.is_spark_4() and len(table):  # Spark Connect ignores an empty table's schema
+    if len(table):  # Spark Connect ignores an empty table's schema
         return spark.createDataFrame(table)
-    frame = spark.createDataFrame(table.to_pylist(), from_arrow_schema(table.schema))
-    return frame if len(table) else frame.limit(0)  # tells the optimizer that there is nothing to scan
+    frame = spark.createDataFrame([], from_arrow_schema(table.schema))
+    return frame.limit(0)  # tells the optimizer that there is nothing to scan
 
 
 def read_parquet(

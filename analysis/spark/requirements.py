@@ -21,8 +21,8 @@ def check(master: str | None = None, remote: str | None = None) -> None:
     """Raise AnalysisError if a URL is malformed, its server refuses connections, or Spark cannot run here."""
     if master is not None and remote is not None:
         raise AnalysisError("give `master=` or `remote=`, not both")
+    versions.require()
     if remote is not None:
-        versions.require("Spark Connect")
         if not (url := _REMOTE.fullmatch(remote)):
             address = remote.partition(";")[0]  # the parameters may hold a token
             raise AnalysisError(f"{address!r} is not a Spark Connect URL; give sc://HOST or sc://HOST:PORT")
@@ -35,7 +35,6 @@ def check(master: str | None = None, remote: str | None = None) -> None:
             f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or k8s://HOST:PORT, "
             "or use `remote=` for sc://HOST"
         )
-    versions.require()
     if not embedded_environment.is_embedded(master) or embedded_environment.bundled_spark_home() is None:
         versions.check_spark_home()
     _check_localhost()

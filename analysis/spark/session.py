@@ -18,6 +18,7 @@ from typing import Any, cast
 from py4j.protocol import Py4JError, Py4JJavaError
 from pyspark import SparkContext
 from pyspark.errors import AnalysisException, PySparkException
+from pyspark.logger import PySparkLogger
 from pyspark.sql import SparkSession
 
 from roamcast.analysis.errors import AnalysisError
@@ -63,14 +64,14 @@ def get_session(
     Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
     """
     if spark is not None:
-        return _supported(spark)
+        return spark
     with _lock:
         if remote is None and (spark := _current_session()) is not None:
             current = "Spark Connect" if is_connect(spark) else spark.sparkContext.master
             if master not in (None, current):
                 requirements.check(master)
                 raise AnalysisError(f"this process already uses {current}; stop that session to use {master}")
-            return _supported(spark)
+            return spark
         if master is None:
             remote = remote or os.environ.get("SPARK_REMOTE")
         requirements.check(master, remote)
@@ -102,12 +103,6 @@ def parallelism(spark: SparkSession) -> int:
     return spark.sparkContext.defaultParallelism
 
 
-def _supported(spark: SparkSession) -> SparkSession:
-    if is_connect(spark):
-        versions.require("Spark Connect")
-    return spark
-
-
 def _current_session() -> SparkSession | None:
     if "SPARK_CONNECT_MODE_ENABLED" in os.environ:
         with suppress(PySparkException):
@@ -137,7 +132,7 @@ def _connect(url: str) -> SparkSession:
         spark = SparkSession.builder.remote(url).create()
         spark.client.set_retry_policies([DefaultPolicy(max_retries=CONNECT_RETRIES)])
         try:
-            versions.require("Spark Connect", server=spark.version)
+            versions.require(server=spark.version)
             for key, value in launch.SQL_SETTINGS.items():
                 spark.conf.set(key, value)
         except PySparkException, AnalysisError:  # later calls must not find this session
@@ -239,11 +234,8 @@ def translate_errors() -> Iterator[None]:
     def drop(record: logging.LogRecord) -> bool:
         return False
 
-    loggers = []
-    if versions.is_spark_4():  # which logs a failed query with its Java stack trace, besides raising the error
-        from pyspark.logger import PySparkLogger
-
-        loggers = [PySparkLogger.getLogger(f"{kind}QueryContextLogger") for kind in ("SQL", "DataFrame")]
+    # PySpark logs a failed query with its Java stack trace, besides raising the error.
+    loggers = [PySparkLogger.getLogger(f"{kind}QueryContextLogger") for kind in ("SQL", "DataFrame")]
     for logger in loggers:
         logger.addFilter(drop)
     try:

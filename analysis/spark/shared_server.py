@@ -20,7 +20,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 from roamcast import compiled
-from roamcast.analysis.spark import embedded_environment, host_setup, launch, requirements, server_lease, versions
+from roamcast.analysis.spark import embedded_environment, host_setup, launch, requirements, server_lease
 from roamcast.analysis.spark.server_lease import Lease
 from roamcast.util import sudo
 from roamcast.util.source_digest import source_digest
@@ -58,8 +58,8 @@ def obstacle() -> str | None:
         return "it would stay behind as root"
     if host_setup.is_nameless():
         return "this user has no name"
-    if not versions.supports("the shared server") or embedded_environment.bundled_spark_home() is None:
-        return "it needs PySpark 4.3 from pip"
+    if embedded_environment.bundled_spark_home() is None:
+        return "it needs PySpark from pip"
     if not requirements.has_connect_client():
         return "it needs the extra connect"
     if not shutil.which("ps"):

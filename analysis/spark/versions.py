@@ -1,4 +1,4 @@
-"""The supported versions of Spark. Callers check them before they import modules that an older PySpark lacks."""
+"""The supported releases of Spark. A cluster may bring an older one, so callers check before they import from it."""
 
 import os
 import re
@@ -8,13 +8,7 @@ from pathlib import Path
 
 from roamcast.analysis.errors import AnalysisError
 
-# By feature, the oldest release that has its interfaces.
-MINIMUM = {
-    "the analysis": (3, 5),  # job tags, and nested columns in Arrow functions
-    "reading captures": (4, 0),  # Python data sources
-    "Spark Connect": (4, 0),  # retry policies and progress handlers
-    "the shared server": (4, 3),  # pyspark.sql.connect.local_server
-}
+MINIMUM = (4, 3)  # as in pyproject.toml
 
 
 def installed() -> str:
@@ -27,23 +21,13 @@ def installed() -> str:
     return metadata.version("pyspark")
 
 
-def is_spark_4() -> bool:
-    """Return whether PySpark has version 4.0 or later."""
-    return _release(installed()) >= (4, 0)
-
-
-def supports(feature: str) -> bool:
-    """Return whether PySpark has a feature in MINIMUM."""
-    return _release(installed()) >= MINIMUM[feature]
-
-
-def require(feature: str = "the analysis", server: str | None = None) -> None:
-    """Raise AnalysisError if PySpark, or else the `server` version, is too old for a feature in MINIMUM."""
-    minimum = ".".join(map(str, MINIMUM[feature]))
-    if _release(server or installed()) < MINIMUM[feature]:
+def require(server: str | None = None) -> None:
+    """Raise AnalysisError if PySpark, or else the `server` version, is older than MINIMUM."""
+    minimum = ".".join(map(str, MINIMUM))
+    if _release(server or installed()) < MINIMUM:
         found = f"the server runs {server}" if server else f"PySpark {installed()} is installed"
         remedy = "leave out `remote=` for the embedded Spark" if server else f"run pip install 'pyspark>={minimum}'"
-        raise AnalysisError(f"{feature} needs Spark {minimum} or later, but {found}; {remedy}")
+        raise AnalysisError(f"the analysis needs Spark {minimum} or later, but {found}; {remedy}")
 
 
 def check_spark_home() -> None:

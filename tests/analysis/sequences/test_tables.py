@@ -141,7 +141,7 @@ def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
 def test_a_repair_before_the_window_has_a_row_without_an_id(tmp_path):
     result = analyse_run(link_break(tmp_path, run={"duration": 13, "warm_up": 10, "deadline": 2}))
     assert result.numbers["repairs"] == 0
-    assert table(result, "repairs")[["id", "in_window"]].to_numpy().tolist() == [[None, False]]
+    assert result.tables.read("repairs", ["id", "in_window"]).to_pylist() == [{"id": None, "in_window": False}]
     assert table(result, "disruptions")["in_window"].tolist() == [False, False]
     assert table(result, "tree_links").sort_values("down")["in_window"].tolist() == [False, True, True, True, True]
     assert set(table(result, "positions").query("in_window")["t"]) == {10}

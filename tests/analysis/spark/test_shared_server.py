@@ -262,7 +262,6 @@ def unhindered(tmp_path, monkeypatch):
         "server_lease.is_reusable": True,
         "sudo.invoking_user": lambda: None,
         "host_setup.is_nameless": lambda: False,
-        "versions.supports": lambda feature: True,
         "embedded_environment.bundled_spark_home": lambda: tmp_path,
         "requirements.has_connect_client": lambda: True,
         "shutil.which": str,
@@ -283,8 +282,7 @@ def unhindered(tmp_path, monkeypatch):
     [
         ("sudo.invoking_user", lambda: "ann", "it would stay behind as root"),
         ("host_setup.is_nameless", lambda: True, "this user has no name"),
-        ("versions.supports", lambda feature: False, "it needs PySpark 4.3 from pip"),
-        ("embedded_environment.bundled_spark_home", lambda: None, "it needs PySpark 4.3 from pip"),
+        ("embedded_environment.bundled_spark_home", lambda: None, "it needs PySpark from pip"),
         ("requirements.has_connect_client", lambda: False, "it needs the extra connect"),
         ("shutil.which", lambda name: None, "it needs the program ps, from the package procps"),
         ("server_lease.is_wanted", False, None),
