@@ -15,6 +15,7 @@ from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginMode
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
 from roamcast.topologies.scenario.validation import (
     churn,
+    density,
     faults,
     groups,
     hosts,
@@ -57,6 +58,8 @@ def find_problems(
         if table is not None:
             findings += _check_link_table(scenario, table)
             findings += worlds.check_wmediumd_links(scenario, table)
+        if not findings:
+            findings += density.check(scenario)
     return [format_problem(path, *finding) for finding in findings]
 
 
