@@ -28,6 +28,7 @@ from roamcast.compiled import PACKAGE
 IDLE_VARIABLE = "ROAMCAST_SPARK_IDLE"  # minutes; 0 turns the server off
 IDLE_MINUTES = 10.0
 MARKER = "ROAMCAST_SPARK_SERVER"  # the variable by which the server's processes are known; it holds their folder
+WORKING_FOLDER = "ROAMCAST_SPARK_WORKING_FOLDER"  # the variable that tells the workers the folder of the commands
 POLL_INTERVAL = 1.0  # s
 
 is_wanted = False  # only commands set this; a program's Spark lasts as long as the program anyway

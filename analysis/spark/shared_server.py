@@ -1,13 +1,16 @@
 """Lets successive commands share one local Spark: PySpark's reusable Spark Connect server.
 
 Java stays, and so does the daemon that forks the Python workers (worker_daemon.py). Each command gets a new session
-and new workers, which load the plug-ins. The server has the code, folder, variables and limits of the command that
-started it, so a command in other *circumstances* replaces it. Without the server, a command starts an embedded Spark.
+and new workers, which load the plug-ins. The server has the code, variables and limits of the command that started it,
+so a command in other *circumstances* replaces it. Without the server, a command starts an embedded Spark.
+
+Relative paths mean the command's working folder. Only the workers enter it, so it can be unmounted between commands.
 """
 
 import atexit
 import hashlib
 import os
+import shlex
 import shutil
 import site
 import socket
@@ -36,6 +39,7 @@ SETTINGS = {
 }
 # Shells change these variables from one command to the next, and the last concerns only the command's timer.
 VOLATILE_VARIABLES = ("_", "OLDPWD", "SHLVL", "COLUMNS", "LINES", "ATUIN_HISTORY_ID", server_lease.IDLE_VARIABLE)
+_JAVA_OPTIONS = "spark.driver.extraJavaOptions"
 _TOKEN = "SPARK_CONNECT_AUTHENTICATE_TOKEN"
 _CONNECT_MODE = "SPARK_CONNECT_MODE_ENABLED"
 _LISTENING = "0A"  # a state in /proc/net/tcp
@@ -82,6 +86,7 @@ def borrow(cores: int | None) -> SparkSession | None:
     try:
         lease.files.mkdir(exist_ok=True)  # or the settings would name another folder for Java's libraries
         settings = launch.local_settings(temporary=str(lease.files)) | SETTINGS
+        settings[_JAVA_OPTIONS] += " " + shlex.quote(f"-Duser.dir={os.getcwd()}")  # for a file that a query names
         circumstances = _circumstances(settings)
         lease.take_over(circumstances, server_lease.idle_seconds())
         current = connect(*_reuse_or_start(lease, settings))
@@ -123,9 +128,14 @@ def _reuse_or_start(lease: Lease, settings: dict[str, str]) -> tuple[int, str]:
     """Return the server's port and token. Raises OSError or PySparkException."""
     from pyspark.sql.connect.local_server import reuse_or_start_local_connect_server
 
+    # Spark's scripts read this file before they start Java. A `chdir` here would also move a simulation's thread.
+    (lease.files / "spark-env.sh").write_text('cd "$SPARK_CONF_DIR"\n')
     variables: dict[str, str | None] = {
         **launch.worker_environment(),
         server_lease.MARKER: str(lease.folder),
+        server_lease.WORKING_FOLDER: os.getcwd(),
+        "SPARK_CONF_DIR": str(lease.files),
+        "SPARK_ENV_LOADED": None,
         "SPARK_LOCAL_CONNECT_DISCOVERY": str(lease.files / "discovery.json"),
         "SPARK_MASTER": None,  # Spark's start script would copy the installation from there
         "SPARK_NO_DAEMONIZE": None,
