@@ -1,5 +1,6 @@
 """The prompt of `roamcast sql`, which reads queries from a terminal or a pipe."""
 
+import io
 import re
 import signal
 import sys
@@ -22,6 +23,8 @@ def run(execute: Callable[[str], None]) -> int:
 
     On a terminal, Ctrl-C cancels only the current query. With other input, a failed query gives USAGE_ERROR.
     """
+    if isinstance(sys.stdin, io.TextIOWrapper):
+        sys.stdin.reconfigure(errors="surrogateescape")  # a query in another encoding must not end the session
     if not sys.stdin.isatty():
         return 0 if _execute_all(execute, lambda prompt: sys.stdin.readline()) else USAGE_ERROR
     with suppress(ImportError):

@@ -28,6 +28,7 @@ MAX_ROWS = 1000  # in the format `table`
 # Bytes of input. The shared server holds a whole result in memory, so a larger input is exported by an embedded Spark.
 MAX_SHARED_EXPORT = 16 << 20
 _READS_ONLY = re.compile(r"(?is)(?>(?:[\s(]|--[^\n]*|/\*.*?\*/)*)(?:select|with|from|table|values|show|desc|explain)")
+_NOT_UTF_8 = re.compile("[\udc80-\udcff]")  # what Python makes of such bytes in its arguments and its input
 _CREATE_VIEW = re.compile(r"(?is)create\s+(?:or\s+replace\s+)?(?:temp(?:orary)?\s+)?view\s+(\w+)\s+as\b(.*)")
 
 
@@ -43,7 +44,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--format",
         choices=("table", "csv", "json"),
         default="table",
-        help=f"an aligned table of at most {MAX_ROWS} rows (default), or all rows as CSV or JSON Lines",
+        help=f"an aligned table of at most {MAX_ROWS} rows (default), or all rows as CSV or JSON Lines; "
+        "JSON numbers a repeated name, as in ratio and ratio_2",
     )
     parser.add_argument(
         "--view",
@@ -103,6 +105,8 @@ def _submit(results: Results, statement: str, views: Mapping[str, str]) -> DataF
     from roamcast.analysis.errors import AnalysisError
     from roamcast.analysis.spark import server_lease
 
+    if _NOT_UTF_8.search(statement):
+        raise UserError("the query is not valid UTF-8; save it in that encoding")
     was_reusable = server_lease.is_reusable
     if not _READS_ONLY.match(statement):
         server_lease.is_reusable = False
@@ -134,14 +138,16 @@ def _print_warnings(results: Results) -> None:
 
 def _print_result(results: Results, frame: DataFrame, format: str) -> None:
     from roamcast.analysis.spark.session import running_jobs
+    from roamcast.analysis.sql.printable import printable
 
     with running_jobs(results.spark):
+        rows = printable(frame)
         if format == "table":
-            _print_table(frame.columns, frame.take(MAX_ROWS + 1))
+            _print_table(frame.columns, rows.take(MAX_ROWS + 1))
         elif format == "json":
-            print_lines(json.dumps(row.asDict(recursive=True), default=str) for row in frame.toLocalIterator())
+            print_lines(json.dumps(row.asDict(recursive=True), default=str) for row in rows.toLocalIterator())
         else:
-            _print_csv(frame)
+            _print_csv(frame.columns, rows)
 
 
 def _read_view(path: Path) -> str:
@@ -169,8 +175,8 @@ def _format_cell(value: object) -> str:
     return "NULL" if value is None else str(round(value, 6) if isinstance(value, float) else value)
 
 
-def _print_csv(frame: DataFrame) -> None:
-    csv_export.write(sys.stdout, [frame.columns])
+def _print_csv(names: Sequence[str], frame: DataFrame) -> None:
+    csv_export.write(sys.stdout, [names])
     for row in frame.toLocalIterator():
         csv_export.write(sys.stdout, [row])
         if not has_reader():

@@ -128,6 +128,29 @@ def test_later_commands_keep_the_server_but_not_its_plugins(user):
     assert processes[0] == processes[1]  # nothing piles up
 
 
+@pytest.mark.extended
+def test_an_idle_server_holds_nothing_in_the_working_folder_although_queries_find_its_files(user):
+    def held():
+        links = [link for pid in server_lease.processes(user.folder) for link in Path(f"/proc/{pid}").glob("fd/*")]
+        links += [Path(f"/proc/{pid}/cwd") for pid in server_lease.processes(user.folder)]
+        return [link for link in links if link.resolve().is_relative_to(user.home)]
+
+    server = user.server()
+    (user.home / "lines.txt").write_text("a\nb\n")
+    assert user.run("sql", "run", "SELECT count(*) AS n FROM text.`lines.txt`")[0] == "n\n2\n"
+    assert user.server() == server
+    wait_for(lambda: not held())
+    assert user.server() == server
+
+
+@pytest.mark.extended
+def test_invalid_text_is_replaced_wherever_it_stands(user):
+    query = "SELECT t, array(struct(t)) AS a, map(t, t) AS m FROM (SELECT CAST(X'FF41' AS STRING) AS t)"
+    out, _ = user.run("sql", "run", "--format", "json", query)
+    text = "\ufffdA"
+    assert json.loads(out) == {"t": text, "a": [{"t": text}], "m": {text: text}}
+
+
 @pytest.mark.expensive
 def test_queries_and_their_errors_read_as_on_an_embedded_spark(user):
     queries = f"{TYPES}; SELECT nothing\nFROM outcomes; SELECT * FROM outcomes WHERE; SELECT * FROM loss_causes;"
