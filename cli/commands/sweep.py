@@ -103,6 +103,8 @@ def _print_outcome(study: Study, results: SweepResults) -> int:
     failed = [row for row in outcome.table.rows if row.failed]
     other = f", {outcome.other_code} of them because the code has changed" if outcome.other_code else ""
     print(f"{outcome.done} runs done{other}; {outcome.reused} results reused")
+    if outcome.earlier_results:
+        print(f"Earlier results: {outcome.earlier_results}")
     if study.stop is not None:
         width = "no interval yet" if math.isinf(outcome.widest) else f"± {outcome.widest:.3g}"
         reached = (
