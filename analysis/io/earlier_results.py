@@ -9,6 +9,7 @@ import shutil
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from roamcast.analysis.io import analyser
 from roamcast.analysis.io.filesystem import AnyPath, write_atomic
 from roamcast.analysis.io.locks import LOCK_FILE
 from roamcast.analysis.io.run import REPORT_FILE, SUMMARY_FILE, Run
@@ -16,15 +17,25 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.migrations import metrics
 from roamcast.migrations import tables as migrations
 
-FOLDER_PREFIX = "results-v"  # followed by the version of the tables
+FOLDER_PREFIX = "results-v"  # followed by the version of the tables, and by the release if that is known
 
 
-def keep(run: Run, tables_version: int) -> None:
-    """Copy the run's tables, report and summary into a folder of their own, if they are earlier. Raises OSError."""
+def keep(run: Run, tables_version: int, marker: migrations.Marker | None = None) -> None:
+    """Copy the run's tables, report and summary into a folder of their own, if another release made them.
+
+    `marker` is that of the run's own tables, if it has any. Raises OSError.
+    """
     summary = _read_summary(run.path)
     version = min(tables_version, migrations.version_of_summary(summary)) if summary else tables_version
-    folder = run.path / f"{FOLDER_PREFIX}{version}"
-    if version == migrations.TABLES.version or (folder / SUMMARY_FILE).is_file():
+    if marker:
+        release = analyser.release(marker)
+        is_of_other_release = not analyser.is_this_release(marker)
+    else:  # a study has the tables of its runs, which it analysed as it recorded them
+        release = ""
+        is_of_other_release = bool(summary) and run.manifest.get("roamcast") not in (None, analyser.this_release())
+    folder = run.path / f"{FOLDER_PREFIX}{version}-{release}".removesuffix("-")
+    is_earlier = version < migrations.TABLES.version or is_of_other_release
+    if not is_earlier or (folder / SUMMARY_FILE).is_file():
         return
     _copy(run.tables, folder / run.tables.name)
     _copy(run.path / REPORT_FILE, folder / REPORT_FILE)

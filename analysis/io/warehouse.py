@@ -27,7 +27,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import earlier_results, locks, records, unfinished
+from roamcast.analysis.io import analyser, earlier_results, locks, records, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove, remove_tree, write_atomic
 from roamcast.analysis.io.run import REPORT_FILE, SUMMARY_FILE, Run
@@ -281,9 +281,9 @@ class RunTables:
         return marker is not None and marker.get("inputs") == input_fingerprint(run) and bool(self.sources("outcomes"))
 
     def is_outdated(self, run: Run) -> bool:
-        """Return whether the run or the analysis has changed since the commit. A copy's new file times do not count."""
-        stored = (self.marker() or {}).get("inputs", "")
-        return not stored.startswith(_content_digest(run))
+        """Return whether the run or this release's analysis has changed since the commit, file times aside."""
+        marker = self.marker() or {}
+        return analyser.is_edited(marker) or not marker.get("inputs", "").startswith(_content_digest(run))
 
 
 def table_folder(root: AnyPath, table: str) -> AnyPath:
@@ -364,7 +364,8 @@ def analysing(run: Run) -> Iterator[None]:
     own = Warehouse(run.tables)
     own.version()  # refuses newer tables
     with locks.exclusive(own.root):
-        earlier_results.keep(run, own.version())
+        markers = filter(None, (tables.marker() for tables in own.partitions()))
+        earlier_results.keep(run, own.version(), next(markers, None))
         own.begin_update()
         try:
             yield
@@ -392,7 +393,7 @@ def begin_analysis(run: Run, tables: RunTables) -> str:
 def input_fingerprint(run: Run) -> str:
     """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
     times = sorted((path.name, path.stat().st_mtime_ns) for path in _input_files(run))
-    return f"{_content_digest(run)}-{json_digest(times)[:16]}"
+    return f"{_content_digest(run)}-{json_digest(times)[:16]}{analyser.signature()}"
 
 
 def _content_digest(run: Run) -> str:

@@ -22,6 +22,7 @@ class Arguments(argparse.Namespace):
     runs: list[str]
     warehouse: str | None
     reports: bool | None
+    force: bool
     out: Path | None
     master: str | None
     remote: str | None
@@ -41,7 +42,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         metavar="RUN",
         help="a run directory, a folder of them or a study; may have wildcards or start with s3://; "
-        "unchanged runs are skipped",
+        "a run is skipped if neither it nor the code of the analysis has changed",
     )
     parser.add_argument(
         "--warehouse", metavar="DIR", help="write the tables of all runs to this folder or URI (default: RUN/tables)"
@@ -50,6 +51,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--reports",
         action=argparse.BooleanOptionalAction,
         help="write an HTML report for each run (default: for at most ten runs)",
+    )
+    parser.add_argument(
+        "--force",
+        action="store_true",
+        help="analyse unchanged runs too, as after a change to a plug-in's data file",
     )
     parser.add_argument(
         "--out",
@@ -78,7 +84,13 @@ def run(args: Arguments) -> int:
     if args.master or args.remote:
         spark_options.check(args)
     results = analysis.analyse(
-        args.runs, args.warehouse, reports=args.reports, notify=info, master=args.master, remote=args.remote
+        args.runs,
+        args.warehouse,
+        reports=args.reports,
+        force=args.force,
+        notify=info,
+        master=args.master,
+        remote=args.remote,
     )
     code = print_results(results, args.full)
     if args.warehouse is not None:

@@ -89,6 +89,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "schema-mismatch": "Records have kinds that this version does not know.",
     "shared-queue": "Frames waited long in the queue that wmediumd keeps for all stations, which distorts the result.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
+    "stale-results": "The code of the analysis has changed since a study or a warehouse was stored.",
     "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
     "truncated-records": "A record file ends early, as after a power cut.",

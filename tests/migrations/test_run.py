@@ -89,7 +89,8 @@ def test_opening_a_run_keeps_the_results_of_its_release(archive, tmp_path):
         with analysing(read(path)):
             result = analyse_run(path)
     kept = {folder.name: contents(folder) for folder in path.glob("results-*")}
-    assert kept == ({} if version == TABLES.version else {f"results-v{version}": results})
+    is_current = (version, read(path).manifest["roamcast"]) == (TABLES.version, roamcast.__version__)
+    assert kept == ({} if is_current else {f"results-v{version}": results})
     if version == 10:
         [warning] = [item for item in result.diagnostics if item.code == "earlier-format"]
         assert "no value for airtime_share" in warning.message

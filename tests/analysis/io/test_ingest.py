@@ -3,9 +3,11 @@
 import json
 import random
 
+import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import splits
+from roamcast.analysis.io.ingest import to_frame
 from tests.analysis.support.ingest import ingest_text
 
 
@@ -71,3 +73,9 @@ def test_clock_jumps_and_gaps_are_found_across_splits(tmp_path, times, jumps, ga
     for size in (10**6, 400, 100):
         ingest, _ = ingest_text(tmp_path / str(size), b"".join(map(traffic, times)), size, max_gap=10.0)
         assert (ingest.clock_jumps, ingest.traffic_gaps) == (jumps, gaps)
+
+
+def test_a_missing_text_is_none_and_a_missing_number_is_nan():
+    frame = to_frame(pa.table({"text": ["a", None], "number": [1, None]}))
+    assert frame["text"].tolist() == ["a", None]
+    assert frame["number"].isna().tolist() == [False, True]

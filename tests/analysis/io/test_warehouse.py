@@ -75,7 +75,7 @@ def test_a_changed_input_is_detected_and_its_tables_are_replaced(tmp_path, name,
     assert [commit_empty(path)] == Warehouse(path / "tables").partitions()
 
 
-@pytest.mark.parametrize("change", ["schema", "plugin"])
+@pytest.mark.parametrize("change", ["schema", "plugin", "source"])
 def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change):
     monkeypatch.setattr(warehouse.plugins, "discover", lambda group: ["plugin"])
     monkeypatch.setattr(warehouse.plugins, "source_digest", str.lower)
@@ -84,9 +84,12 @@ def test_changed_analysis_code_makes_tables_stale(tmp_path, monkeypatch, change)
     if change == "schema":
         later = migrations.TABLES._replace(version=migrations.TABLES.version + 1)
         monkeypatch.setattr(migrations, "TABLES", later)
-    else:
+    elif change == "plugin":
         monkeypatch.setattr(warehouse.plugins, "source_digest", str.upper)
+    else:
+        monkeypatch.setattr(warehouse.analyser, "source_digest", lambda sources: "edited")
     assert not tables.is_current(read(path))
+    assert tables.is_outdated(read(path))
 
 
 def test_a_studys_run_keeps_its_id_and_only_its_own_study_writes_into_its_folder(tmp_path):
