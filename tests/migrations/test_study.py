@@ -59,7 +59,7 @@ def fresh(tmp_path_factory):
 
 @pytest.mark.parametrize("archive", ARCHIVES, ids=name_of)
 def test_every_stored_number_is_unchanged(archive, stored):
-    table = pd.read_csv(stored / "study/runs.csv", float_precision="round_trip")
+    table = pd.read_csv(stored / "study/runs.csv")
     table.columns = list(metrics.rename(dict.fromkeys(table.columns)))
     keys = list(table.loc[:, "expected":"failed"])[:-1]
     assert all(map(find_metric, keys))
