@@ -128,6 +128,29 @@ def test_later_commands_keep_the_server_but_not_its_plugins(user):
     assert processes[0] == processes[1]  # nothing piles up
 
 
+@pytest.mark.extended
+def test_an_idle_server_holds_nothing_in_the_working_folder_although_queries_find_its_files(user):
+    def held():
+        links = [link for pid in server_lease.processes(user.folder) for link in Path(f"/proc/{pid}").glob("fd/*")]
+        links += [Path(f"/proc/{pid}/cwd") for pid in server_lease.processes(user.folder)]
+        return [link for link in links if link.resolve().is_relative_to(user.home)]
+
+    server = user.server()
+    (user.home / "lines.txt").write_text("a\nb\n")
+    assert user.run("sql", "run", "SELECT count(*) AS n FROM text.`lines.txt`")[0] == "n\n2\n"
+    assert user.server() == server
+    wait_for(lambda: not held())
+    assert user.server() == server
+
+
+@pytest.mark.extended
+def test_invalid_text_is_replaced_wherever_it_stands(user):
+    query = "SELECT t, array(struct(t)) AS a, map(t, t) AS m FROM (SELECT CAST(X'FF41' AS STRING) AS t)"
+    out, _ = user.run("sql", "run", "--format", "json", query)
+    text = "\ufffdA"
+    assert json.loads(out) == {"t": text, "a": [{"t": text}], "m": {text: text}}
+
+
 @pytest.mark.expensive
 def test_queries_and_their_errors_read_as_on_an_embedded_spark(user):
     queries = f"{TYPES}; SELECT nothing\nFROM outcomes; SELECT * FROM outcomes WHERE; SELECT * FROM loss_causes;"
@@ -262,7 +285,6 @@ def unhindered(tmp_path, monkeypatch):
         "server_lease.is_reusable": True,
         "sudo.invoking_user": lambda: None,
         "host_setup.is_nameless": lambda: False,
-        "versions.supports": lambda feature: True,
         "embedded_environment.bundled_spark_home": lambda: tmp_path,
         "requirements.has_connect_client": lambda: True,
         "shutil.which": str,
@@ -283,8 +305,7 @@ def unhindered(tmp_path, monkeypatch):
     [
         ("sudo.invoking_user", lambda: "ann", "it would stay behind as root"),
         ("host_setup.is_nameless", lambda: True, "this user has no name"),
-        ("versions.supports", lambda feature: False, "it needs PySpark 4.3 from pip"),
-        ("embedded_environment.bundled_spark_home", lambda: None, "it needs PySpark 4.3 from pip"),
+        ("embedded_environment.bundled_spark_home", lambda: None, "it needs PySpark from pip"),
         ("requirements.has_connect_client", lambda: False, "it needs the extra connect"),
         ("shutil.which", lambda name: None, "it needs the program ps, from the package procps"),
         ("server_lease.is_wanted", False, None),
