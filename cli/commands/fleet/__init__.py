@@ -15,7 +15,6 @@ from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.commands.fleet import collect
 from roamcast.cli.console import hint, info, print_error, warn
 from roamcast.cli.errors import FAILED, UserError
-from roamcast.field.fleet import device_package
 
 if TYPE_CHECKING:
     from roamcast.field.fleet.config import Device, Fleet
@@ -62,7 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         add_verbosity(verb)
     verbs["wheels"].add_argument("--arch", default="aarch64", help="the devices' architecture (default: aarch64)")
     verbs["wheels"].add_argument(
-        "--python", action="append", metavar="VERSION", help=f"the devices' Python (default: {device_package.PYTHON})"
+        "--python", action="append", metavar="VERSION", help="the devices' Python (default: that of Raspberry Pi OS 13)"
     )
     verbs["status"].add_argument("--json", action="store_true", help="print one JSON object per device")
     collect.add_arguments(verbs["collect"])
@@ -93,6 +92,7 @@ def run(args: Arguments) -> int:
 
 
 def _wheels(args: Arguments, folder: Path) -> None:
+    from roamcast.field.fleet import device_package
     from roamcast.field.fleet.wheelhouse import Platform, wheels
 
     pythons = args.python or [device_package.PYTHON]

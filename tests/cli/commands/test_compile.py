@@ -13,5 +13,5 @@ def test_a_missing_compiler_and_missing_headers_are_named(tmp_path, monkeypatch,
     assert main(["compile"]) == 2
     compiler, headers = capsys.readouterr().err.splitlines()
     assert "no C compiler (absent-cc)" in compiler
-    assert "apt install python3-dev" in headers
+    assert "no Python headers" in headers
     assert list(tmp_path.iterdir()) == []

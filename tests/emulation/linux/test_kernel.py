@@ -61,8 +61,8 @@ def test_an_ordinary_user_becomes_root_of_a_user_namespace_with_its_own_ids(tmp_
             raise OSError(errno.EPERM, "not permitted")
 
     calls = []
-    monkeypatch.setattr(kernel, "unshare", unshare)
-    monkeypatch.setattr(kernel, "os", SimpleNamespace(geteuid=lambda: 1000, getegid=lambda: 50))
+    replaced = {"unshare": unshare, "geteuid": lambda: 1000, "getegid": lambda: 50}
+    monkeypatch.setattr(kernel, "os", SimpleNamespace(**vars(os) | replaced))
     monkeypatch.setattr(kernel, "Path", lambda name: tmp_path / Path(name).name)
     kernel.enter_namespaces()
     assert calls == [os.CLONE_NEWPID, os.CLONE_NEWUSER | os.CLONE_NEWPID]
@@ -86,7 +86,7 @@ def test_each_refusal_of_the_kernel_has_its_own_advice(monkeypatch, step, code, 
     def refuse(*_):
         raise OSError(code, os.strerror(code))
 
-    monkeypatch.setattr(kernel, "unshare", refuse)
-    monkeypatch.setattr(kernel, "os", SimpleNamespace(**vars(os) | {"open": refuse, "geteuid": lambda: 1000}))
+    replaced = {"unshare": refuse, "open": refuse, "geteuid": lambda: 1000}
+    monkeypatch.setattr(kernel, "os", SimpleNamespace(**vars(os) | replaced))
     with pytest.raises(kernel.Unsupported, match=advice):
         step()

@@ -16,7 +16,7 @@ from tests.support.plans import chain_plan
 def test_a_command_begins_with_the_run_in_the_callers_folder_and_adds_to_its_log(
     tmp_path, monkeypatch, program, code, failure
 ):
-    monkeypatch.setattr(host.kernel, "setns", lambda *_: None)
+    monkeypatch.setattr(host.os, "setns", lambda *_: None)
     monkeypatch.setattr(host.kernel, "NICE", 0)
     plan = chain_plan(tmp_path)
     plan.poll.close()

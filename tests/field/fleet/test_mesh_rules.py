@@ -9,9 +9,9 @@ import pytest
 from roamcast.field.fleet import bundle, mesh, status
 from roamcast.field.fleet.management import command, report
 from roamcast.node.link.auth import signing
+from tests.field.fleet.laptop_time import LaptopTime
 from tests.field.fleet.scripted import (
     RUN_ID,
-    LaptopTime,
     ScriptedConnection,
     ScriptedSession,
     device_state,

@@ -12,9 +12,9 @@ from roamcast.field.fleet.management import command, report
 from roamcast.field.fleet.ssh import Connection
 from roamcast.node.host.schedule import ContactSchedule
 from roamcast.node.link.auth import signing
+from tests.field.fleet.laptop_time import LaptopTime
 from tests.field.fleet.scripted import (
     RUN_ID,
-    LaptopTime,
     ScriptedConnection,
     ScriptedSession,
     device_state,

@@ -195,7 +195,7 @@ def test_the_report_has_the_drops_since_the_start_without_those_that_are_no_over
 
     medium = bench()
     medium.process._namespaces = [0, 1, 2]
-    monkeypatch.setattr(process.kernel, "setns", enter)
+    monkeypatch.setattr(process.os, "setns", enter)
     monkeypatch.setattr(process, "gc", SimpleNamespace(collect=list, freeze=list))
     for module in (process, carrier):
         monkeypatch.setattr(module, "Path", lambda name: tmp_path / Path(name).name)

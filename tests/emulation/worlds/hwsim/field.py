@@ -28,7 +28,6 @@ FOLDER = Path("/tmp/field")
 TIMEOUT = 60.0  # s
 RESTARTED = 3
 INTERRUPTED = 5
-CLONE_NEWNS = 0x20000  # unshare(2)
 BSSID = "02:ca:fe:00:00:01"
 
 
@@ -53,7 +52,7 @@ def fork(number: int, log: str, *words: str) -> int:
         space = os.open(f"/run/netns/n{number}", os.O_RDONLY)
         os.setns(space, os.CLONE_NEWNET)
         if words[0] == "radio":  # iw looks for radios in /sys, which must be this namespace's
-            os.unshare(CLONE_NEWNS)
+            os.unshare(os.CLONE_NEWNS)
             command("mount", "-t", "sysfs", "sys", "/sys")
         out = os.open(FOLDER / log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         os.dup2(out, 1)

@@ -39,7 +39,7 @@ def opened(tmp_path, monkeypatch):
         monkeypatch.setattr(monitors, "time", LaptopTime())
         monkeypatch.setattr(monitors, "Ring", Ring)
         monkeypatch.setattr(monitors, "open_ring", lambda *_: (stack.enter_context(socket.socket(socket.AF_UNIX)), 0))
-        monkeypatch.setattr(monitors.kernel, "setns", lambda *_: None)
+        monkeypatch.setattr(monitors.os, "setns", lambda *_: None)
         plan = chain_plan(tmp_path, {"faults": [{"at": 6, "action": "start", "host": 2}]})
         stack.enter_context(plan.poll)
         yield monitors.Monitors(plan, [-1] * 3)

@@ -25,7 +25,7 @@ def test_only_the_runs_own_stations_get_addresses_and_only_a_scripts_may_join_la
         plan.interfaces[1] = Interface("sta1-wlan0", "", "")
     system = Mock(**{"open_ring.return_value": (Mock(), 0), "if_nametoindex.return_value": 9})
     system.await_carrier.side_effect = None if has_joined else station.NotJoined
-    for name in ("kernel", "monitors", "socket"):
+    for name in ("os", "monitors", "socket"):
         monkeypatch.setattr(station, name, system)
     for module, name in ((station, "open_ring"), (station, "await_carrier"), (netlink, "set_up")):
         monkeypatch.setattr(module, name, getattr(system, name))
@@ -41,7 +41,7 @@ def test_only_the_runs_own_stations_get_addresses_and_only_a_scripts_may_join_la
 def test_unmarked_packets_become_video_on_each_radio_although_one_is_in_no_network(monkeypatch):
     generic = Mock(**{"request.side_effect": [OSError, 0] * 2})
     monkeypatch.setattr(access_category, "genetlink", generic)
-    monkeypatch.setattr(access_category, "kernel", Mock())
+    monkeypatch.setattr(access_category.os, "setns", Mock())
     monkeypatch.setattr(access_category, "socket", SimpleNamespace(if_nametoindex=len))
     maps = access_category.QosMaps([(10, "a"), (11, "bb")])
     maps.apply()

@@ -4,15 +4,12 @@ It speaks the driver's protocol, so the real adapter is tested: namespaces, capt
 """
 
 import contextlib
-import ctypes
 import json
 import os
 import signal
 import socket
 import subprocess
 import sys
-
-CLONE_NEWNET = 0x40000000
 
 
 def ip(*words: str) -> None:
@@ -25,8 +22,7 @@ def make(number: int, address: str, channel: socket.socket) -> int:
     pid = os.fork()
     if pid == 0:
         channel.close()  # or nobody would notice the end of the other process
-        if ctypes.CDLL(None).unshare(CLONE_NEWNET):
-            os._exit(1)
+        os.unshare(os.CLONE_NEWNET)
         os.write(writing, b"x")
         while True:
             signal.pause()
