@@ -1,11 +1,19 @@
 """A checkpoint in an SQLite file, which outlasts the program and its host.
 
 A cursor is written after each event, but not synced. A power cut may therefore repeat the last events, but loses none.
+
+A subscription's start is a time of the host's uptime, which a reboot voids. The file therefore also keeps its date. If
+the wall clock is synchronized both then and now, that date restores the start. Otherwise the subscription reaches back
+without limit, because a host without a battery-backed clock underestimates the time for which it was off.
 """
 
+import math
+import os
 import sqlite3
+import stat
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from roamcast.migrations import checkpoint as checkpoint_format
@@ -14,14 +22,20 @@ from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import CheckpointError, CheckpointInUseError
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import restrict
-from roamcast.node.host.boot import boot_id
+from roamcast.node.host.boot import boot_id, is_clock_synchronized, uptime
 from roamcast.node.host.control.protocol import BEFORE_BOOT
 
 _TABLES = (
     "client (name, boot)",
     "subscriptions (filter PRIMARY KEY, start)",
     "cursors (publisher INTEGER PRIMARY KEY, cursor)",
+    checkpoint_format.DATES,
 )
+_RESTORE_STARTS = """
+    UPDATE subscriptions SET start = min(unix_time + ?, ?) FROM dates
+    WHERE dates.filter = subscriptions.filter AND is_synchronized AND start = ?
+"""
+CLOCK_ERROR = 1.0  # Seconds by which two readings of a synchronized clock may disagree.
 
 
 class CheckpointFile(Checkpoint):
@@ -30,22 +44,42 @@ class CheckpointFile(Checkpoint):
     def __init__(self, path: str | Path) -> None:
         super().__init__()
         self._path = path
+        self._dates: dict[str, float] = {}  # the Unix time of each start, by filter
+        self._opened_at = uptime()
+        file = Path(path).absolute()
         with self._errors():
-            self._database = sqlite3.connect(Path(path).absolute(), timeout=0, check_same_thread=False)
+            with suppress(FileExistsError):  # closing an existing file would release this process's locks on it
+                os.close(os.open(file, os.O_CREAT | os.O_EXCL, 0o600))
+            self._database = sqlite3.connect(file, timeout=0, check_same_thread=False)
             try:
                 self._load(boot_id())
+                _hide_from_others(file.resolve())
             except BaseException:
-                self.close()
+                self._database.close()
                 raise
+
+    def age(self) -> float:
+        """Return the age (s) of the oldest subscription. After a reboot, that is an estimate by the wall clock."""
+        return max(map(self._age_of, self.subscriptions), default=0.0)
+
+    def _age_of(self, filter: str) -> float:
+        start = self.subscriptions[filter]
+        if start > BEFORE_BOOT:
+            return uptime() - start
+        by_date = time.time() - self._dates.get(filter, -math.inf)
+        return max(by_date, uptime() - self._opened_at)  # the clock may have gone back
 
     def subscribed(self, filter: str, start: float) -> None:
         if self.subscriptions.get(filter) != start:
             self._execute("REPLACE INTO subscriptions VALUES (?, ?)", filter, start)
+            with self._errors(), self._database:
+                self._date(filter, start)
             self._execute("PRAGMA wal_checkpoint")  # syncs; without its start, a subscription would lose its backlog
         super().subscribed(filter, start)
 
     def unsubscribed(self, filter: str) -> None:
         self._execute("DELETE FROM subscriptions WHERE filter = ?", filter)
+        self._execute("DELETE FROM dates WHERE filter = ?", filter)
         super().unsubscribed(filter)
 
     def confirm(self, publisher: int, cursor: str) -> None:
@@ -61,7 +95,26 @@ class CheckpointFile(Checkpoint):
         with self._errors(), self._database as database:
             database.execute(statement, values).fetchall()
 
+    def _date(self, filter: str, start: float) -> None:
+        """Store the date of a start, within the caller's transaction."""
+        if start > BEFORE_BOOT:
+            date = time.time() - (uptime() - start)
+        else:  # the filter has replaced others, and has their start
+            date = min(self._dates.get(other, -math.inf) for other in self.subscriptions or [filter])
+        is_synchronized = start > BEFORE_BOOT and is_clock_synchronized()
+        self._database.execute("REPLACE INTO dates VALUES (?, ?, ?)", (filter, date, is_synchronized))
+        self._dates[filter] = date
+
+    def _improve_dates(self) -> None:
+        """Date the starts again, in case the clock has been set since. The caller has begun a transaction."""
+        synchronized = self._database.execute("SELECT filter FROM dates WHERE is_synchronized").fetchall()
+        for filter, start in self.subscriptions.items():
+            if start > BEFORE_BOOT and (filter,) not in synchronized:
+                self._date(filter, start)
+
     def close(self) -> None:
+        with suppress(sqlite3.Error), self._database:
+            self._improve_dates()
         self._database.close()
 
     def _load(self, boot: str) -> None:
@@ -83,8 +136,12 @@ class CheckpointFile(Checkpoint):
             if previous_boot != boot:
                 database.execute("UPDATE subscriptions SET start = ?", (BEFORE_BOOT,))
                 database.execute("UPDATE client SET boot = ?", (boot,))
-        self.subscriptions.update(database.execute("SELECT filter, start FROM subscriptions"))
-        self.cursors.update(database.execute("SELECT publisher, cursor FROM cursors"))
+            if is_clock_synchronized():
+                database.execute(_RESTORE_STARTS, (uptime() - time.time() - CLOCK_ERROR, uptime(), BEFORE_BOOT))
+            self.subscriptions.update(database.execute("SELECT filter, start FROM subscriptions"))
+            self.cursors.update(database.execute("SELECT publisher, cursor FROM cursors"))
+            self._dates.update(database.execute("SELECT filter, unix_time FROM dates"))
+            self._improve_dates()
 
     @contextmanager
     def _errors(self) -> Iterator[None]:
@@ -97,6 +154,13 @@ class CheckpointFile(Checkpoint):
             raise (CheckpointInUseError if is_locked else CheckpointError)(
                 f"{self._path}: cannot keep the checkpoint ({error}); give each subscriber a writable file of its own"
             ) from None
+
+
+def _hide_from_others(file: Path) -> None:
+    """Tighten a file that an earlier release has created. Its filters tell what the subscriber watches."""
+    for part in (file, Path(f"{file}-wal")):
+        with suppress(FileNotFoundError, PermissionError):  # only the owner may
+            part.chmod(stat.S_IMODE(part.stat().st_mode) & ~stat.S_IRWXO)
 
 
 def _normal_form(filter: str, area: object) -> str:

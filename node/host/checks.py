@@ -3,7 +3,6 @@
 Only the search for a host with the same address needs root, and only if no node is running.
 """
 
-import ctypes
 import errno
 import os
 import shutil
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from roamcast.node.host import gpsd
+from roamcast.node.host.boot import is_clock_synchronized
 from roamcast.node.host.network import probes, problems, wifi_setup
 from roamcast.node.host.network.interface import InterfaceState, interface_state
 from roamcast.node.host.network.problems import Problem
@@ -23,7 +23,6 @@ from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.host.settings import MEGABYTE
 
 INTERFACES = Path("/sys/class/net")
-TIME_ERROR = 5  # adjtimex(2): the clock is not synchronized
 
 
 class Check(NamedTuple):
@@ -157,8 +156,7 @@ def _check_own_address(name: str, address: str, has_node: bool) -> Iterator[Chec
 def check_clock() -> Check:
     """Check whether NTP or GPS disciplines the wall clock."""
     now = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime())
-    # A zeroed struct makes the call read-only.
-    if ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) not in (-1, TIME_ERROR):
+    if is_clock_synchronized():
         return Check("clock", "ok", f"{now}, synchronized")
     fix = "none is needed: `fleet collect` aligns the clocks; to correct the date: sudo date -s 'YYYY-MM-DD hh:mm'"
     return Check("clock", "note", f"{now}, not synchronized", fix)

@@ -1,7 +1,7 @@
 """A durable subscriber's checkpoint, whose version is SQLite's `user_version`.
 
 Version 0 has two forms. The later one has the tables of version 1. The earlier one, with another `application_id`, has
-times and event ids in place of cursors.
+times and event ids in place of cursors. Version 2 adds the date of each subscription's start.
 """
 
 import ast
@@ -11,9 +11,10 @@ from pathlib import Path
 
 from roamcast.migrations.formats import Format
 
-FORMAT = Format("a client's checkpoint", 1)
+FORMAT = Format("a client's checkpoint", 2)
 APPLICATION_ID = 0x524F4132
 _APPLICATION_ID_WITHOUT_CURSORS = 0x524F414D
+DATES = "dates (filter PRIMARY KEY, unix_time, is_synchronized)"
 
 type NormalForm = Callable[[str, object], str]  # of a filter and its area, which may be None
 
@@ -36,6 +37,7 @@ def upgrade(database: sqlite3.Connection, normal_form: NormalForm, before_boot: 
     if _pragma(database, "application_id") == _APPLICATION_ID_WITHOUT_CURSORS:
         _add_cursors(database, normal_form, before_boot)
     if _pragma(database, "user_version") < FORMAT.version:
+        database.execute(f"CREATE TABLE {DATES}")
         label(database)
 
 

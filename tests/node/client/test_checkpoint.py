@@ -2,13 +2,20 @@
 
 import sqlite3
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
 from roamcast import ClientError
-from roamcast.node.client.checkpoint_file import CheckpointFile
+from roamcast.node.client import checkpoint_file
+from roamcast.node.client.checkpoint_file import CLOCK_ERROR, CheckpointFile
 from roamcast.node.host import boot
 from roamcast.node.host.control.protocol import BEFORE_BOOT
+
+
+@pytest.fixture(autouse=True)
+def unsynchronized_clock(monkeypatch):
+    monkeypatch.setattr(checkpoint_file, "is_clock_synchronized", lambda: False)
 
 
 @pytest.mark.parametrize(("has_rebooted", "start"), [(False, 100), (True, BEFORE_BOOT)])
@@ -75,3 +82,71 @@ def test_a_reboot_affects_only_the_subscriptions_from_before_it(tmp_path, monkey
             running.subscribed(name, 100)
     with closing(CheckpointFile(tmp_path / "file")) as restarted:
         assert restarted.subscriptions == {"first": BEFORE_BOOT, "second": 100}
+
+
+class Host:
+    """The clocks of a host, as a checkpoint sees them."""
+
+    def __init__(self, monkeypatch):
+        self.boot, self.uptime, self.date, self.is_synchronized = "first", 500.0, 1.8e9, True
+        monkeypatch.setattr(checkpoint_file, "boot_id", lambda: self.boot)
+        monkeypatch.setattr(checkpoint_file, "uptime", lambda: self.uptime)
+        monkeypatch.setattr(checkpoint_file, "time", SimpleNamespace(time=lambda: self.date))
+        monkeypatch.setattr(checkpoint_file, "is_clock_synchronized", lambda: self.is_synchronized)
+
+    def reboot(self, seconds):
+        self.boot += "'"
+        self.uptime = 30.0
+        self.date += seconds
+
+
+@pytest.mark.parametrize(("before", "after"), [(True, True), (True, False), (False, True)])
+def test_only_a_clock_that_is_synchronized_both_times_restores_a_start(tmp_path, monkeypatch, before, after):
+    host = Host(monkeypatch)
+    host.is_synchronized = before
+    with closing(CheckpointFile(tmp_path / "file")) as running:
+        running.subscribed("a", 400)
+    host.is_synchronized = after
+    for age in (1100, 2100):
+        host.reboot(1000)
+        with closing(CheckpointFile(tmp_path / "file")) as restarted:
+            assert restarted.subscriptions == {"a": 30 - age - CLOCK_ERROR if before and after else BEFORE_BOOT}
+            assert restarted.age() == pytest.approx(age, abs=CLOCK_ERROR)
+
+
+def test_a_start_is_dated_again_once_the_clock_is_set(tmp_path, monkeypatch):
+    host = Host(monkeypatch)
+    host.is_synchronized = False
+    with closing(CheckpointFile(tmp_path / "file")) as running:
+        running.subscribed("a", 400)
+        host.date += 86_400
+        host.is_synchronized = True
+    host.reboot(1000)
+    with closing(CheckpointFile(tmp_path / "file")) as restarted:
+        assert restarted.subscriptions == {"a": 30 - 1100 - CLOCK_ERROR}
+
+
+def test_a_date_passes_to_a_new_filter_and_a_clock_that_went_back_hides_no_new_event(tmp_path, monkeypatch):
+    host = Host(monkeypatch)
+    host.is_synchronized = False
+    with closing(CheckpointFile(tmp_path / "file")) as running:
+        running.subscribed("a", 400)
+    host.reboot(1000)
+    with closing(CheckpointFile(tmp_path / "file")) as restarted:
+        restarted.replace_subscriptions(["b"])
+        assert restarted.age() == 1100
+        host.date = 0
+        host.uptime += 7
+        assert restarted.age() == 7
+
+
+def test_others_can_read_neither_a_new_file_nor_an_earlier_one(tmp_path):
+    path = tmp_path / "file"
+    for mode in (0o600, 0o660):
+        with closing(CheckpointFile(path)) as checkpoint:
+            checkpoint.confirm(1, str(mode))
+            assert {part.name: part.stat().st_mode & 0o777 for part in tmp_path.iterdir()} == {
+                "file": mode,
+                "file-wal": mode,
+            }
+        path.chmod(0o666)

@@ -170,5 +170,7 @@ def test_the_records_so_far_count_as_room_for_the_budget(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("state", "level"), [(0, "ok"), (1, "ok"), (5, "note"), (-1, "note")])
 def test_a_clock_is_synchronized_unless_adjtimex_reports_an_error(monkeypatch, state, level):
     library = SimpleNamespace(adjtimex=lambda buffer: state)
-    monkeypatch.setattr(checks, "ctypes", SimpleNamespace(CDLL=lambda name: library, create_string_buffer=bytes))
+    monkeypatch.setattr(
+        "roamcast.node.host.boot.ctypes", SimpleNamespace(CDLL=lambda name: library, create_string_buffer=bytes)
+    )
     assert checks.check_clock().level == level
