@@ -26,6 +26,7 @@ class Arguments(NodeArguments):
     inbound: list[str]
     outbound: list[str]
     prefix: str
+    open: bool
     broker: tuple[str, int | None, bool]  # host, port, and whether the scheme asks for TLS
     cafile: Path | None
     cert: Path | None
@@ -49,6 +50,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(
             option, dest=name, action="append", default=[], type=_pattern, metavar="TOPIC", help=description
         )
+    parser.add_argument(
+        "--open",
+        action="store_true",
+        help="bridge all topics although the node has no group key, which opens the broker to everyone in radio range",
+    )
     parser.add_argument(
         "--prefix",
         type=_prefix,
@@ -76,7 +82,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.epilog = (
         "The bridge waits for a broker or node that is not running. Exit codes: 0 ended by Ctrl-C or SIGTERM; 2 the "
-        "broker or the node refuses it, the broker has another bridge, or messages circle. See "
+        "broker or the node refuses it, the broker has a bridge with other topics, or the node has no key. See "
         "docs/how-to/deploy/mqtt.md."
     )
 
@@ -89,7 +95,8 @@ def run(args: Arguments) -> int:
     from roamcast.node.client.mqtt.connection import BrokerAddress
     from roamcast.node.host.control import paths
 
-    both = args.topics if args.topics or args.inbound or args.outbound else ["#"]
+    has_topics = bool(args.topics or args.inbound or args.outbound)
+    both = args.topics if has_topics else ["#"]
     host, port, secure = args.broker
     tls = _tls_context(args) if secure or args.cafile or args.cert or args.key else None
     address = BrokerAddress(host, port or (TLS_PORT if tls else DEFAULT_PORT), args.username, _read_password(args), tls)
@@ -97,10 +104,15 @@ def run(args: Arguments) -> int:
     control = control_of(args)
     # The file's name must not depend on which of the default sockets exists at this start.
     socket = control or Path(os.environ.get(paths.VARIABLE) or paths.SYSTEM_SOCKET)
-    checkpoint = given or _default_checkpoint(socket, str(address), is_in_run=args.live is not None)
+    is_in_run = args.live is not None or "ROAMCAST_RUN_DIR" in os.environ
+    checkpoint = given or _default_checkpoint(socket, str(address), is_in_run)
+    needs_key = not (has_topics or args.open or is_in_run)  # nobody is in range of an emulation
     outbound = both + args.outbound
     inbound = both + args.inbound
-    trio.run(bridge.run, bridge.Bridge(control, checkpoint, address, outbound, inbound, info, prefix=args.prefix))
+    configured = bridge.Bridge(
+        control, checkpoint, address, outbound, inbound, info, prefix=args.prefix, needs_key=needs_key
+    )
+    trio.run(bridge.run, configured)
     return 0
 
 
@@ -110,7 +122,7 @@ def _default_checkpoint(control: Path, broker: str, is_in_run: bool) -> Path:
 
     from roamcast.node.host import xdg_directory
 
-    if is_in_run or "ROAMCAST_RUN_DIR" in os.environ:  # the next emulation numbers its events from the start again
+    if is_in_run:  # the next emulation numbers its events from the start again
         folder = control.parent
     else:
         folder = xdg_directory("XDG_STATE_HOME", ".local/state") / "roamcast"

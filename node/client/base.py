@@ -244,3 +244,8 @@ class BaseClient[W: Waiter]:
         if waiter is self._leader:
             self._leader = None
         waiter.close()
+
+
+def withhold_credit(client: BaseClient[Any], is_withheld: bool) -> None:
+    """Leave a durable subscriber's further events in their publishers' logs, or resume. Best-effort ones still come."""
+    client._session.inbox.withholds_credit = is_withheld

@@ -227,7 +227,7 @@ class Session:
     def next_event(self, confirm_gaps: bool = True) -> Received | None:
         """Return the next event that has arrived, or None. A durable subscriber thereby asks for more."""
         event = self.inbox.take(confirm_gaps)
-        if self._checkpoint is not None and self.connected and (credit := self.inbox.window.take_grant()):
+        if self._checkpoint is not None and self.connected and (credit := self.inbox.take_grant()):
             self._waiting.append(Request({"do": "grant", "credit": credit}, restores=True))
         return event
 

@@ -34,6 +34,7 @@ class Inbox:
 
     def __init__(self, checkpoint: Checkpoint | None, on_gap: OnGap | None) -> None:
         self.window = CreditWindow()
+        self.withholds_credit = False
         self._checkpoint = checkpoint
         self._on_gap = on_gap or _log_gap
         self._queue: deque[_Item] = deque()
@@ -86,6 +87,10 @@ class Inbox:
             if len(self._unconfirmed) == 1 and (confirm_gaps or content is None):
                 self.confirm()
         return None
+
+    def take_grant(self) -> int:
+        """Return the credit (bytes) to grant the node now."""
+        return 0 if self.withholds_credit else self.window.take_grant()
 
     def confirm(self, event: Received | None = None) -> None:
         """Confirm the events up to this one, or all that the program has taken. Raises CheckpointError."""

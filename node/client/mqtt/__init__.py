@@ -4,12 +4,17 @@ topics       MQTT topic filters, and their translation into Roamcast filters
 message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
 session      the record by which a restarted bridge finds its session
-loops        finds messages that circle through another path between the brokers
+gateways     several bridges to one broker: which is active, and the progress that they share
+loops        keeps messages from circling between brokers that have bridges of their own
+statistics   what Mosquitto reports about its queues
+pacing       how fast a backlog may enter the broker
+holding      the events that wait for the pace
 outbox       the queue of messages for the node
 clocks       the age of a message from another host
 ordering     the order of messages with QoS 0 across topics
 retained     versions of retained values, by which the brokers converge
 presence     which bridges are reachable, and the messages for their states
 notices      the messages that tell subscribers about gaps and dropped messages
-bridge       forwards in both directions, and survives restarts of either side
+forwarder    takes events from the node to the broker
+bridge       connects to both sides, and survives restarts of either
 """

@@ -34,7 +34,7 @@ BARRIER = "roamcast/barrier"  # never subscribed
 WATERMARK = "$roamcast/watermark"
 # This many seconds pass between two such publications, and a message may seem older by as much.
 WATERMARK_INTERVAL = 0.25
-LISTEN_TIME = 0.6  # s in which another bridge's watermark would arrive
+MAX_PACKET_ID = 65_535
 # Mosquitto discards packets of any kind, replies too, while `max_queued_messages` wait for a client's socket.
 REPEAT_INTERVAL = 2.0  # s after which an unanswered request is sent again
 REPLY_TIMEOUT = 60.0  # s after which an unanswered request ends the connection
@@ -60,12 +60,17 @@ class Session(NamedTuple):
     `on_message` gets each new message once, even if the patterns overlap, but not those of this connection. A message
     with QoS 1 comes with a function; unless that is called, the next connection gets the message again.
     An empty pattern only keeps the subscription identifiers of the later ones.
+
+    `claim` returns the payload of each watermark. `on_skip` is called if packet ids are missing before a message.
+    Mosquitto numbers a message before it queues it, so there each of those is a message that it has dropped.
     """
 
     client_id: str
     patterns: Sequence[str]
     will: Message
     on_message: Callable[[Message, Acknowledge | None], None]
+    claim: Callable[[], bytes]
+    on_skip: Callable[[], None]
 
 
 class Connection:
@@ -94,9 +99,12 @@ class Connection:
         self._max_packet = math.inf  # bytes
         self._received: deque[int] = deque()  # packet ids, which must be acknowledged in this order
         self._handled: set[int] = set()
+        self._optional: set[int | None] = set()  # the packet ids of subscriptions that the broker may refuse
         self._stored: dict[str, Message] = {}
         self._replies: dict[int, trio.Event] = {}  # for the unanswered UNSUBSCRIBE packets, by packet id
-        self._has_heard_bridge = False
+        self._watchers: list[tuple[Sequence[str], Callable[[Message], None]]] = []
+        self._claims: list[bytes] = []  # the payloads of other bridges' watermarks
+        self._packet_id: int | None = None  # of the latest message with QoS 1
         self._acknowledged_at = 0.0  # s at which `in_flight` last shrank at its head, or was empty
         self._watermarks: dict[int, float] = {}  # s at which the unanswered ones were sent, by packet id
         self._watermark = -math.inf  # s at which the latest answered one was sent, or else the connection began
@@ -128,8 +136,8 @@ class Connection:
             task_status.started()
             watermark_at = -math.inf if self._session else math.inf
             while True:
-                if trio.current_time() >= watermark_at:
-                    self._watermarks[client.publish(WATERMARK, qos=1).mid] = trio.current_time()
+                if self._session and trio.current_time() >= watermark_at:
+                    self._watermarks[client.publish(WATERMARK, self._session.claim(), qos=1).mid] = trio.current_time()
                     watermark_at = trio.current_time() + WATERMARK_INTERVAL
                 await self._step(stream, watermark_at)
                 if self.in_flight and trio.current_time() > self._acknowledged_at + REPLY_TIMEOUT:
@@ -186,14 +194,29 @@ class Connection:
         """Wait until the broker has handled all packets so far, and its answers have arrived."""
         await self.unsubscribe([BARRIER])
 
-    async def hears_bridge(self) -> bool:
-        """Return whether another bridge uses the broker. Call this without a session, and before one has begun."""
+    async def listen(self, seconds: float, claim: bytes | None = None) -> list[bytes]:
+        """Return the payloads of the watermarks that other bridges publish in this time. Call this without a session.
+
+        `claim` is for a bridge that listens at the same time.
+        """
+        self._claims = []
         self._client.subscribe(WATERMARK, options=SubscribeOptions(qos=0, noLocal=True))
-        self._client.publish(WATERMARK)  # for a bridge that starts at the same time
+        if claim is not None:
+            self._client.publish(WATERMARK, claim)
         await self.barrier()
-        await trio.sleep(LISTEN_TIME)
+        await trio.sleep(seconds)
         await self.unsubscribe([WATERMARK])
-        return self._has_heard_bridge
+        return self._claims
+
+    def watch(self, patterns: Sequence[str], on_message: Callable[[Message], None]) -> None:
+        """Pass on the retained messages that match, and the later ones of other connections, with QoS 0."""
+        self._watchers.append((patterns, on_message))
+        _, packet_id = self._client.subscribe([(pattern, SubscribeOptions(noLocal=True)) for pattern in patterns])
+        self._optional.add(packet_id)
+
+    def subscribe(self, pattern: str) -> None:
+        """Add a pattern that overlaps no other to the session."""
+        self._optional.add(self._client.subscribe(pattern, qos=1)[1])
 
     async def read(self, patterns: Sequence[str]) -> dict[str, Message]:
         """Return the broker's retained messages that match, by topic. The broker may cut the answer short."""
@@ -264,7 +287,7 @@ class Connection:
 
     def _on_suback(self, client: object, data: object, mid: int, reasons: list[ReasonCode], properties: object) -> None:
         for reason in reasons:
-            if reason.is_failure:
+            if reason.is_failure and mid not in self._optional:
                 raise DaemonError(f"{self._address}: the MQTT broker refuses a subscription ({reason}); check its ACL")
 
     def _on_unsuback(self, client: object, data: object, mid: int, reasons: object, properties: object) -> None:
@@ -281,12 +304,19 @@ class Connection:
 
     def _on_message(self, client: object, data: object, packet: paho.MQTTMessage) -> None:
         if self._session is None:
-            self._has_heard_bridge |= packet.topic == WATERMARK
+            if packet.topic == WATERMARK:
+                self._claims.append(bytes(packet.payload))
+            for patterns, on_message in self._watchers:
+                if matches(patterns, packet.topic):
+                    on_message(_decode(packet))
             if packet.retain:  # without "retain as published", only stored messages have the flag
                 self._stored[packet.topic] = _decode(packet)
             return
         acknowledge = None
         if packet.qos:
+            if self._packet_id is not None and packet.mid != self._packet_id % MAX_PACKET_ID + 1:
+                self._session.on_skip()
+            self._packet_id = packet.mid
             self._received.append(packet.mid)
             acknowledge = partial(self._acknowledge, packet.mid)
         # The broker may send a copy for each matching pattern. Only the copy for the first one counts.

@@ -16,6 +16,9 @@ DROPPED = "mqtt_dropped"  # attribute: the reason for which the event only stand
 STRIPPED = "mqtt_stripped"  # attribute: true if the message has lost its properties
 TIMESTAMP = "mqtt_time"  # attribute: microseconds since its host booted, unique among a bridge's messages with QoS 0
 PREDECESSOR = "mqtt_after"  # attribute: the fields of a `Predecessor`
+PATTERN = "mqtt_topics"  # attribute, in place of the topic: the pattern of the messages that a broker has lost
+BACKLOG = "mqtt_backlog"  # attribute: true if the message has waited for the end of an outage
+UPLINK = "mqtt_uplink"  # attribute: true if the message's broker has a bridge of its own
 MAX_EXPIRY = 2**32 - 1
 # A message with QoS 0 takes at most this many seconds from one broker to another, which covers a repair.
 BEST_EFFORT_LIFETIME = 3.0
@@ -60,6 +63,9 @@ class Message(NamedTuple):
     late: bool = False  # later messages of its host may have arrived first
     queued_at: float = math.inf  # s; the local broker got a message with QoS 0 no earlier than this
     is_stripped: bool = False  # its properties were too large for an event
+    is_pattern: bool = False  # the message stands in for lost ones, whose pattern is `topic`
+    is_backlog: bool = False  # it has waited for the end of an outage
+    has_uplink: bool = False  # its first broker has a bridge of its own
 
     @property
     def version(self) -> int:
@@ -82,7 +88,7 @@ class Message(NamedTuple):
 
 def attributes_of(message: Message, origin: str, now: float) -> dict[str, object]:
     """Return the attributes of the event for a message of the broker `origin`."""
-    attributes: dict[str, object] = {TOPIC: message.topic, ORIGIN: origin}
+    attributes: dict[str, object] = {PATTERN if message.is_pattern else TOPIC: message.topic, ORIGIN: origin}
     if message.version:
         attributes[VERSION] = message.version
     if expiry := message.expiry(now):
@@ -93,6 +99,10 @@ def attributes_of(message: Message, origin: str, now: float) -> dict[str, object
         attributes[DROPPED] = message.dropped
     if message.is_stripped:
         attributes[STRIPPED] = True
+    if message.is_backlog:
+        attributes[BACKLOG] = True
+    if message.has_uplink:
+        attributes[UPLINK] = True
     return attributes | {PROPERTIES[name][0]: value for name, value in message.properties.items()}
 
 
@@ -115,7 +125,13 @@ def message_of(event: Received, now: float) -> Message:
         event=event.id,
         late=event.late,
         is_stripped=attributes.get(STRIPPED) is True,
+        has_uplink=attributes.get(UPLINK) is True,
     )
+
+
+def publisher_of(event: Received) -> int:
+    """Return the id of the node that has published an event."""
+    return int(event.id.partition(".")[0])
 
 
 def timestamp_of(event: Received) -> int | None:

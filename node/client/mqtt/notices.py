@@ -7,13 +7,16 @@ from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.mqtt.presence import PREFIX
 from roamcast.node.recovery.durable.gap import Gap
 
+# One cause can hit thousands of messages for these reasons, so those of one topic share a notice.
+SHARED_REASONS = ("expired", "undated", "loop")
+
 
 class Notice(NamedTuple):
     """The fields of a `Gap`, and the topic of the missing messages if a bridge has dropped them."""
 
     publisher: int
     after: str | None
-    before: str
+    before: str | None
     reason: str
     topic: str | None = None
 
@@ -37,6 +40,10 @@ class Notices:
     def add_gap(self, gap: Gap) -> None:
         self._notices.append(Notice(gap.publisher, gap.after, gap.before, gap.reason))
 
+    def add_overflow(self, node: int) -> None:
+        """Note that the broker of a node's bridge has dropped messages for one of its subscribers."""
+        self._notices.append(Notice(node, None, None, "slow_subscriber"))
+
     def add_drop(self, message: Message, reason: str) -> None:
         """Note that a message does not reach the broker whole. One that no event has brought needs no notice."""
         if message.event is None:
@@ -44,8 +51,7 @@ class Notices:
         publisher, epoch, sequence = map(int, message.event.split("."))
         after, before = (f"{publisher}.{epoch}.{sequence + step}" for step in (-1, 1))
         notice = Notice(publisher, after, before, reason, message.topic)
-        # An outage of the broker can outdate thousands of messages, so those of one topic share a notice.
-        if reason == "expired":
+        if reason in SHARED_REASONS:
             for index, earlier in enumerate(self._notices):
                 if earlier._replace(after=after, before=before) == notice:
                     self._notices[index] = earlier._replace(before=before)

@@ -29,6 +29,10 @@ class Presence:
         self._deadlines[str(node)] = now + TIMEOUT
         return was_down
 
+    def reachable(self, now: float) -> set[str]:
+        """Return the nodes whose bridges count as up."""
+        return {node for node, deadline in self._deadlines.items() if now < deadline}
+
     def connected(self, stored: Iterable[Message], now: float) -> None:
         """Note the states in the broker. Those that this bridge published before its restart must time out too."""
         self._published = {message.topic.split("/")[2]: message.payload == b"1" for message in stored}

@@ -6,7 +6,8 @@ the age of a competing value proves that value older.
 
 A client's message cannot be given a version inside the broker. The bridge therefore retains a *record* beside it, with
 the version and a digest. A value that differs from its record was changed while the bridge was away. Unlike a file,
-records share the values' fate if the broker loses its data or returns to an earlier save.
+records share the values' fate if the broker loses its data or returns to an earlier save. If it loses only the
+records, its values count as undated.
 """
 
 import math
@@ -82,8 +83,11 @@ class RetainedValues:
         if self._changes is not None:
             self._changes[topic] = message
 
-    def from_mesh(self, message: Message, age: float, stored: bool) -> None:
-        """Handle the node's value, which is at least `age` s old. Call this only after `reconcile`."""
+    def from_mesh(self, message: Message, age: float, stored: bool, is_copy: bool = False) -> None:
+        """Handle the node's value, which is at least `age` s old. Call this only after `reconcile`.
+
+        With `is_copy`, the same write seems to have reached the broker by another path.
+        """
         topic = message.topic
         self._in_mesh[topic] = max(self._in_mesh.get(topic, 0), message.version)
         value = self._values.get(topic)
@@ -93,7 +97,7 @@ class RetainedValues:
             if _is_same(value, message) or value.version > message.version > 0:
                 return
             is_undated = value.version == self._undated and topic in self._found
-            if is_undated and value.payload == message.payload:
+            if (is_undated or is_copy) and value.payload == message.payload:
                 self._adopt(message)
                 self._record(message)
                 return
@@ -135,8 +139,8 @@ class RetainedValues:
     def reconcile(self, snapshot: Mapping[str, Message], first_contact: bool) -> None:
         """Take over the changes that the bridge missed, and restore the values that the broker lacks.
 
-        At `first_contact` with a broker, values without a record may have any age. They are *undated*, and yield to
-        those of other hosts.
+        At `first_contact` with a broker, or with one that has lost the records, values without a record may have any
+        age. They are *undated*, and yield to those of other hosts.
         """
         changes = self._changes or {}
         self._changes = None

@@ -7,15 +7,23 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from roamcast.node.client.mqtt.message import Message
+from roamcast.node.client.mqtt.presence import PREFIX
 
-SESSION = "$roamcast/session"  # retained, and so shares the session's fate if the broker loses its data
+SESSION = "$roamcast/session"  # retained, and so shares the fate of the retained values' records
+# Mosquitto's plug-in persist-sqlite saves the session, but no topic that begins with $. This copy outlasts it.
+SESSION_COPY = f"{PREFIX}session"
+CLIENT_ID = "roamcast-bridge"  # the same for all gateways, so that the broker admits only one at a time
 
 
 class SessionRecord(NamedTuple):
-    """`patterns` are in the order of their subscription identifiers, which queued messages carry. Ended ones are ""."""
+    """`patterns` are in the order of their subscription identifiers, which queued messages carry. Ended ones are "".
+
+    With `has_records`, a retained value that lacks a record is newer than the bridge's last snapshot.
+    """
 
     client_id: str
     patterns: list[str]
+    has_records: bool = True
 
     @classmethod
     def decode(cls, message: Message) -> SessionRecord:
@@ -23,6 +31,10 @@ class SessionRecord(NamedTuple):
 
     def encode(self) -> Message:
         return Message(SESSION, json.dumps(self._asdict()).encode(), retain=True)
+
+    def copy(self) -> Message:
+        """Return the message that remains if the broker loses the records."""
+        return self._replace(has_records=False).encode()._replace(topic=SESSION_COPY)
 
     def with_patterns(self, patterns: Sequence[str]) -> SessionRecord:
         """Return the record for these patterns. Those that stay keep their identifiers."""

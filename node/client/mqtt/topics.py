@@ -1,5 +1,7 @@
 """MQTT topic names and topic filters (MQTT 5.0, section 4.7). A topic filter is called a *pattern* here."""
 
+from itertools import zip_longest
+
 from roamcast.node.filters.language import MAX_VALUE, Constraint, Filter
 
 TOPIC = "topic"  # the attribute that holds an event's topic
@@ -26,6 +28,16 @@ def is_pattern(pattern: str) -> bool:
     """Return whether each wildcard fills a whole level, and `#` is the last."""
     levels = pattern.split("/")
     return "#" not in levels[:-1] and is_topic("/".join("x" if level in ("+", "#") else level for level in levels))
+
+
+def overlap(one: str, other: str) -> bool:
+    """Return whether some topic matches both patterns."""
+    for first, second in zip_longest(one.split("/"), other.split("/")):
+        if "#" in (first, second):
+            return True
+        if None in (first, second) or (first != second and "+" not in (first, second)):
+            return False
+    return True
 
 
 def filters_for(pattern: str) -> list[str]:

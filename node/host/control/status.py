@@ -86,6 +86,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         "position": totals.position,
         "interfaces": list(totals.interfaces.values()),
         "port": totals.port,
+        "authenticated": node.endpoint.keys is not None,
         "problems": [problem._asdict() for problem in totals.problems],
         **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),

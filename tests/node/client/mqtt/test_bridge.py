@@ -314,7 +314,7 @@ async def test_a_restarted_bridge_passes_the_sessions_backlog_to_the_node_before
 
 @virtual_time
 async def test_a_stopped_bridge_repeats_at_most_one_batch(monkeypatch):
-    monkeypatch.setattr(bridge, "MAX_BATCH", 3)
+    monkeypatch.setattr("roamcast.node.client.mqtt.forwarder.MAX_BATCH", 3)
     async with mesh(1) as [site]:
         for text in "abcde":
             await NodeClient(site).publish({"topic": "t"}, text.encode())
@@ -391,7 +391,7 @@ async def test_a_bridge_with_other_topics_ends_its_earlier_subscriptions():
         site.stop_bridge()
         site.start_bridge([], ["t"])
         await trio.sleep(1)
-    assert list(site.checkpoint.subscriptions) == ['topic = "t"']
+    assert list(site.checkpoint.subscriptions) == ["mqtt_topics exists", 'topic = "t"']
 
 
 @virtual_time
@@ -566,14 +566,16 @@ async def test_a_bridge_with_other_topics_keeps_its_session_and_ends_only_the_pa
                 records.append(SessionRecord.decode(site.broker.stored[SESSION]))
                 site.stop_bridge()
                 await trio.sleep(0.1)
-    assert records == [(records[0].client_id, patterns) for patterns in (["a", "b"], ["", "b", "c"], ["", "b", ""])]
+    assert records == [
+        (records[0].client_id, patterns, True) for patterns in (["a", "b"], ["", "b", "c"], ["", "b", ""])
+    ]
     assert [call.args for call in unsubscribe.call_args_list] == [(["a"],), (["c"],)]
     assert not site.logged("lost the bridge's session")
 
 
 @virtual_time
 async def test_a_second_bridge_on_one_broker_is_refused():
-    with patch.object(ModelConnection, "hears_bridge", return_value=True), pytest.raises(ExceptionGroup) as caught:
+    with patch.object(ModelConnection, "listen", return_value=[b""]), pytest.raises(ExceptionGroup) as caught:
         async with mesh(1):
             pass
     assert caught.group_contains(DaemonError, match="another bridge uses this MQTT broker")

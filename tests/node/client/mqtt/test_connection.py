@@ -1,7 +1,7 @@
 """The MQTT 5 connection, against a broker whose packets the test writes. test_mosquitto.py uses a real one."""
 
 import contextlib
-from unittest.mock import ANY
+from unittest.mock import ANY, Mock
 
 import pytest
 import trio
@@ -35,7 +35,9 @@ class ScriptedBroker:
         self._upcall = sender.send_nowait
         address = BrokerAddress("127.0.0.1", port, "user", "password")
         self.dropped = []
-        session = Session("id", ["a/#", "#"], Message("state", b"0", True), lambda *arguments: self._upcall(arguments))
+        self.on_skip = Mock()
+        will = Message("state", b"0", True)
+        session = Session("id", ["a/#", "#"], will, lambda *arguments: self._upcall(arguments), bytes, self.on_skip)
         session = session if has_session else None
         self.connection = Connection(address, self._upcall, lambda *drop: self.dropped.append(drop), session)
 
@@ -238,22 +240,32 @@ async def test_only_a_session_outlasts_its_connection_and_leaves_a_retained_will
 
 @pytest.mark.parametrize("topic", [WATERMARK, "other"])
 @trio_test()
-async def test_a_watermark_that_is_not_its_own_reveals_another_bridge(monkeypatch, topic):
+async def test_a_watermark_that_is_not_its_own_reveals_another_bridge(topic):
     async def answer():
         assert (await broker.expect(SUBSCRIBE)).endswith(WATERMARK.encode() + b"\4")  # not local
         assert WATERMARK.encode() in await broker.expect(PUBLISH)
         for _ in range(2):
             packet_id = (await broker.expect(UNSUBSCRIBE))[:2]
-            await broker.send(PUBLISH, len(topic).to_bytes(2) + topic.encode() + b"\0")
+            await broker.send(PUBLISH, len(topic).to_bytes(2) + topic.encode() + b"\0theirs")
             await broker.send(UNSUBACK, packet_id + b"\0\0")
 
-    monkeypatch.setattr("roamcast.node.client.mqtt.connection.LISTEN_TIME", 0)
     async with connected(has_session=False) as broker, trio.open_nursery() as nursery:
         await broker.send(CONNACK, b"\0\0\0")
         while not broker.connection._accepted:
             await trio.sleep(0)
         nursery.start_soon(answer)
-        assert await broker.connection.hears_bridge() == (topic == WATERMARK)
+        assert await broker.connection.listen(0, b"own") == [b"theirs"] * 2 * (topic == WATERMARK)
+
+
+@pytest.mark.parametrize(("packet_ids", "skips"), [([7, 8, 9], 0), ([65534, 65535, 1], 0), ([7, 9, 10, 20], 2)])
+@trio_test()
+async def test_each_jump_of_the_packet_ids_is_reported(packet_ids, skips):
+    async with connected() as broker:
+        await broker.accept()
+        for packet_id in packet_ids:
+            await broker.send(PUBLISH | QOS_1, b"\0\1a" + packet_id.to_bytes(2) + b"\0")
+            await broker.upcalls.receive()
+        assert broker.on_skip.call_count == skips
 
 
 @trio_test()

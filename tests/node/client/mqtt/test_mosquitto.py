@@ -15,12 +15,12 @@ from roamcast.node.client.mqtt.message import BEST_EFFORT_LIFETIME
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from tests.node.support.host.field_hosts import own_port, serves
 from tests.node.support.host.loopback_node import node, nodes
-from tests.node.support.host.mosquitto_site import QUIET, ROAMCAST, WAIT, Site, sites, states, until
+from tests.node.support.host.mosquitto_site import QUIET, ROAMCAST, WAIT, Site, hosts, sites, states, until
 from tests.support import netns, runs
 from tests.support.command import ENVIRONMENT, here
 from tests.support.real_time import safety
 
-__all__ = ["node", "nodes", "sites"]  # fixtures
+__all__ = ["hosts", "node", "nodes", "sites"]  # fixtures
 pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
 
 # Host 0 reaches host 4 through host 1, and then through 2 or 3. Those two do not hear each other.
@@ -43,41 +43,14 @@ event = {{ kind = "unused" }}
 """
 
 
-@pytest.fixture
-def hosts(tmp_path):
-    """Two hosts on loopback, each with a node, a broker and a bridge, which have heard of each other."""
-    ports = [own_port(), own_port()]
-    with contextlib.ExitStack() as stack:
-        sites = [stack.enter_context(contextlib.closing(Site(tmp_path, tmp_path / f"{n}.sock"))) for n in range(2)]
-        for number, site in enumerate(sites):
-            (site.folder / "node.toml").write_text(
-                f'id = {number}\ninterface = "lo"\nport = {ports[number]}\ncontrol = "{site.control}"\n'
-                f'state = "{site.folder}/state"\n[node]\ntree = "fixed"\nseeds = ["127.0.0.1:{ports[0]}"]\n'
-            )
-            start_host(site)
-        until(lambda: all(site.retained(states=True) == states(1, 1) for site in sites), 0.5)
-        yield sites
-
-
-def start_host(site):
-    site.start("node", *ROAMCAST, "node", "--config", site.folder / "node.toml")
-    site.start_broker()
-    site.start_bridge()
-
-
-def cut_power(site):
-    for name in ("node", "broker", "bridge"):
-        site.stop(name, signal.SIGKILL)
-
-
 def test_a_host_is_reported_gone_and_later_gets_all_retained_values(hosts):
     a, b = hosts
-    cut_power(b)
+    b.cut_power()
     with a.client() as client:
         for number in range(1100):
             client.publish(f"homeassistant/sensor/{number}/config", b"x" * 900, qos=1, retain=True)
     until(lambda: a.retained(states=True) == states(1, 0), 3)
-    start_host(b)
+    b.start_host()
     until(lambda: len(b.retained()) == 1100, 2)
     until(lambda: a.retained(states=True) == states(1, 1), 2)
     for restarted in (["broker"], ["broker", "bridge"]):

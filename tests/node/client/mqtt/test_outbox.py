@@ -145,15 +145,16 @@ async def test_a_refused_message_holds_up_no_others_even_if_its_placeholder_is_r
 
 
 @virtual_time
-async def test_a_paused_message_with_qos_0_is_dated_by_the_uptime_at_which_the_broker_got_it():
+async def test_a_waiting_message_with_qos_0_is_dated_by_the_uptime_at_which_the_broker_got_it():
     async with running_sender() as sender:
         with patch.object(NodeClient, "publish") as publish:
             now = trio.current_time()
-            sender.outbox.pause(1)
+            await sender.outbox.lock.acquire()
             sender.outbox.put(Message("a/1", bytes(12_500), False, stale_at=now + 2.5, queued_at=now - 0.5))
             sender.outbox.put(Message("a/2", b"", True, queued_at=now - 0.5))
-            await trio.sleep(0.9)
+            await trio.sleep(1)
             assert not publish.called
+            sender.outbox.lock.release()
             await trio.sleep(0.2)
     first, deletion = publish.call_args_list
     timestamp = (70_000 + now - 0.5) * 1e6

@@ -8,4 +8,4 @@ def test_patterns_keep_their_identifiers_through_several_changes_and_none_is_use
     for patterns, numbered in [(["b", "c"], ["", "b", "c"]), (["a", "c"], ["", "", "c", "a"])]:
         message = record.with_patterns(patterns).encode()
         record = SessionRecord.decode(message)
-        assert (record, message.retain) == (("bridge", numbered), True)
+        assert (record, message.retain) == (("bridge", numbered, True), True)

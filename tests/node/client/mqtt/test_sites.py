@@ -1,13 +1,15 @@
 """Bridges between sites, with real Mosquitto: uplinks, prefixes, changed topics and large retained stores."""
 
+import contextlib
 import queue
 import time
 
 import pytest
 from paho.mqtt import client as paho
 
+from roamcast.node.client.mqtt.loops import FIRST_CUT
 from tests.node.support.host.loopback_node import node, nodes
-from tests.node.support.host.mosquitto_site import QUIET, WAIT, sites, until
+from tests.node.support.host.mosquitto_site import QUIET, WAIT, Site, sites, until
 
 __all__ = ["node", "nodes", "sites"]  # fixtures
 pytestmark = [pytest.mark.expensive, pytest.mark.needs("mosquitto", "mosquitto_pub", "mosquitto_sub")]
@@ -24,17 +26,43 @@ def link_brokers(a, b, protocol):
     a.publish("farm/valve", "-m", "toggle")
 
 
-def test_a_message_that_loses_its_mark_stops_the_bridge(sites):
+def test_a_circle_of_one_way_uplinks_ends_with_a_notice_and_stops_no_bridge(sites):
     a, b = sites
     link_brokers(a, b, "mqttv311")
-    assert a.programs["bridge"].wait(WAIT) == 2
-    assert "farm/valve: stopped a loop" in a.output("bridge")
+    until(lambda: "leaving out messages" in b.output("bridge"))
+    time.sleep(QUIET)
+    assert FIRST_CUT <= len(a.received()) <= FIRST_CUT + 1  # the first lap may be too slow to count
+    assert [site.programs["bridge"].poll() for site in sites] == [None, None]
+
+
+@pytest.mark.real_time
+@pytest.mark.parametrize("protocol", ["mqttv311", "mqttv50"])
+def test_a_message_reaches_a_server_and_each_of_three_brokers_with_an_uplink_once(node, tmp_path, protocol):
+    node.start()
+    with contextlib.ExitStack() as stack:
+        server, *sites = (stack.enter_context(contextlib.closing(Site(tmp_path, node.socket))) for _ in range(4))
+        server.start_broker()
+        for site in sites:
+            uplink = f"connection up{site.port}\naddress 127.0.0.1:{server.port}\ntopic sensors/# both 1"
+            site.start_broker(f"allow_anonymous true\n{uplink}\nbridge_protocol_version {protocol}")
+            site.start_bridge()
+        for site in (server, *sites):
+            site.subscribe()
+        sites[0].publish("sensors/rain", "-m", 2)
+        sites[1].publish("sensors/level", "-r", "-m", 5)
+        sites[2].publish("local", "-m", 1)
+        until(lambda: all("local 1" in site.received() for site in sites))
+        time.sleep(QUIET)
+        assert server.received() == ["sensors/rain 2", "sensors/level 5"]
+        for site in sites:
+            assert sorted(site.received()) == ["local 1", "sensors/level 5", "sensors/rain 2"]
+            assert site.programs["bridge"].poll() is None
 
 
 def test_a_client_that_asks_again_after_each_reply_is_no_loop(sites):
     a, b = sites
     a.start_broker()
-    b.start_broker()
+    b.start_broker(f"allow_anonymous true\nconnection up\naddress 127.0.0.1:{a.port}\ntopic cloud/# out")
     a.start_bridge("--out", "farm/#")
     b.start_bridge("--in", "farm/#")
     arrivals = queue.Queue()

@@ -5,7 +5,7 @@ from itertools import product
 
 import pytest
 
-from roamcast.node.client.mqtt.topics import filters_for, is_pattern, is_topic
+from roamcast.node.client.mqtt.topics import filters_for, is_pattern, is_topic, overlap
 from roamcast.node.filters import parse
 from roamcast.node.filters.language import MAX_VALUE
 from tests.support.command import here
@@ -50,3 +50,11 @@ def test_a_filter_requires_both_ends_and_the_longest_middle_of_a_pattern():
 
 def test_a_wildcard_fills_a_level_and_a_hash_comes_last():
     assert list(filter(is_pattern, ["+/a/#", "#", "#/a", "a+", "a/b#", ""])) == ["+/a/#", "#"]
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "expected"),
+    [("a/#", "a", True), ("a/+", "+/b", True), ("a/+", "a", False), ("a/+", "b/#", False), ("a/b", "a/c", False)],
+)
+def test_patterns_overlap_if_a_topic_matches_both(one, other, expected):
+    assert overlap(one, other) == overlap(other, one) == expected

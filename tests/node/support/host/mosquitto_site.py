@@ -1,16 +1,19 @@
 """The real MQTT programs of one host: Mosquitto, its clients and the bridge."""
 
 import contextlib
+import json
 import re
 import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 from paho.mqtt import client as paho
 
+from roamcast.node.client.mqtt.session import SESSION_COPY
 from tests.node.support.host.field_hosts import own_port
 from tests.support.command import ENVIRONMENT
 
@@ -54,7 +57,7 @@ class Site:
 
     def close(self) -> None:
         for name in reversed(list(self.programs)):
-            self.stop(name)
+            self.stop(name, signal.SIGKILL if name == "node" else signal.SIGTERM)  # a node would linger
             print(self.port, name, self.output(name)[-1000:])
 
     def output(self, name: str) -> str:
@@ -67,8 +70,39 @@ class Site:
         until(lambda: "running" in self.output("broker"))
 
     def start_bridge(self, *words: object, expect: str = "bridging", name: str = "bridge") -> None:
-        self.start(name, *ROAMCAST, "mqtt", "--control", self.control, "--broker", f"127.0.0.1:{self.port}", *words)
+        self.start(
+            name, *ROAMCAST, "mqtt", "--control", self.control, "--broker", f"127.0.0.1:{self.port}", "--open", *words
+        )
         until(lambda: expect in self.output(name))
+
+    def start_node(self, *words: object) -> None:
+        """Start the node of a site of `network`."""
+        self.start("node", *ROAMCAST, "node", "--config", self.folder / "node.toml", *words)
+
+    def start_host(self) -> None:
+        self.start_node()
+        self.start_broker()
+        self.start_bridge()
+
+    def cut_power(self) -> None:
+        for name in ("node", "broker", "bridge"):
+            if name in self.programs:
+                self.stop(name, signal.SIGKILL)
+
+    def watch_notices(self) -> None:
+        self.start("gaps", "mosquitto_sub", "-p", self.port, "-i", "gaps", "-q", 1, "-t", "roamcast/bridge/+/gap")
+        until(lambda: "gaps 1 roamcast" in self.output("broker"))
+
+    def notices(self) -> list[tuple[str, str | None]]:
+        """Return the reason and the topic of each notice."""
+        notices = [json.loads(line) for line in self.output("gaps").splitlines(True) if line.endswith("\n")]
+        return [(notice["reason"], notice.get("topic")) for notice in notices]
+
+    def send(self, topic: str, payloads: Iterable[object]) -> None:
+        """Publish with QoS 1, as fast as the broker takes the messages."""
+        with self.client() as client:
+            for payload in payloads:
+                client.publish(topic, payload, qos=1)
 
     def subscribe(self, form: str = "", *options: object) -> None:
         words = ["-V", 5, "-F", form, *options] if form else ["-v"]
@@ -104,6 +138,7 @@ class Site:
         with self.client() as client:
             client.on_message = lambda _, __, one: one.retain and lines.append(f"{one.topic} {one.payload.decode()}")
             client.subscribe("#")
+        lines = [line for line in lines if not line.startswith(SESSION_COPY)]
         return sorted(line for line in lines if line.startswith("roamcast/") == states)
 
     def persistence(self) -> str:
@@ -112,6 +147,30 @@ class Site:
 
 def states(*values):
     return [f"roamcast/bridge/{node}/state {value}" for node, value in enumerate(values)]
+
+
+@contextlib.contextmanager
+def network(folder: Path, count: int):
+    """Yield sites whose nodes find each other on loopback through the first. Nothing runs yet."""
+    with contextlib.ExitStack() as stack:
+        sites = [stack.enter_context(contextlib.closing(Site(folder, folder / f"{n}.sock"))) for n in range(count)]
+        seeds = json.dumps([f"127.0.0.1:{sites[0].port}"])
+        for number, site in enumerate(sites):  # the node has the UDP port, and the broker the TCP port
+            (site.folder / "node.toml").write_text(
+                f'id = {number}\ninterface = "lo"\nport = {site.port}\ncontrol = "{site.control}"\n'
+                f'state = "{site.folder}/state"\n[node]\ntree = "fixed"\nseeds = {seeds}\n'
+            )
+        yield sites
+
+
+@pytest.fixture
+def hosts(tmp_path):
+    """Two hosts on loopback, each with a node, a broker and a bridge, which have heard of each other."""
+    with network(tmp_path, 2) as sites:
+        for site in sites:
+            site.start_host()
+        until(lambda: all(site.retained(states=True) == states(1, 1) for site in sites), 0.5)
+        yield sites
 
 
 @pytest.fixture

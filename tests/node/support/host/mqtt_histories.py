@@ -110,7 +110,7 @@ class Host:
         self._commands = {
             "broker": ["mosquitto", "-c", folder / "broker.conf"],
             "node": [*ROAMCAST, "node", "--config", folder / "node.toml"],
-            "bridge": [*ROAMCAST, "mqtt", "--control", self._control],
+            "bridge": [*ROAMCAST, "mqtt", "--open", "--control", self._control],
             "sub": [*ROAMCAST, "sub", "--control", self._control, "--catch-up", self._card / "sub", 'kind = "count"'],
         }
         self._client = client = paho.Client(paho.CallbackAPIVersion.VERSION2, "app", False, transport="unix")

@@ -5,6 +5,7 @@ import json
 import math
 from functools import partial
 from itertools import combinations, count
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import trio
@@ -12,9 +13,10 @@ import trio
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox
-from roamcast.node.client.mqtt import bridge, outbox
+from roamcast.node.client.mqtt import bridge, outbox, statistics
 from roamcast.node.client.mqtt.connection import BrokerAddress, matches
 from roamcast.node.client.mqtt.message import Message
+from roamcast.node.client.mqtt.presence import STATES
 from roamcast.node.client.received import Received
 from roamcast.node.filters.nested import flatten, unflatten
 from roamcast.node.routing.local_clients import StorageUnavailableError
@@ -45,6 +47,7 @@ class ModelBroker:
         self.connections = []
         self.seen = []
         self.relays = []  # functions that get each message, and its QoS
+        self.status = {statistics.VERSION: b"mosquitto", statistics.STORED: b"0"}  # the topics under $SYS
         self.max_answer = None  # retained messages per pattern
 
     def publish(self, message, qos=1, is_from_session=False):
@@ -56,12 +59,22 @@ class ModelBroker:
             self.stored[message.topic] = message
         elif message.retain:
             self.stored.pop(message.topic, None)
+        for connection in self.connections:
+            connection.notify(message)
         if matches(self.patterns or (), message.topic) and not is_from_session:
             number = next(_numbers) if qos else None
             if qos:
                 self.queue[number] = message
             for connection in self.connections:
                 connection.deliver(number, message)
+
+    def report(self, **numbers):
+        """Publish Mosquitto's statistics, such as STORED=5."""
+        for name, number in {"UPTIME": 1, **numbers}.items():
+            topic = getattr(statistics, name)
+            self.status[topic] = b"%d" % number
+            for connection in self.connections:
+                connection.notify(Message(topic, self.status[topic], retain=False))
 
     def save(self):
         self.saved = dict(self.stored), self.patterns, dict(self.queue)
@@ -82,6 +95,7 @@ class ModelConnection:
         self.broker = broker
         self.session = session
         self.in_flight = {}
+        self._watchers = []
         self.scope = trio.CancelScope()
         self._sender, self._packets = trio.open_memory_channel(math.inf)
 
@@ -132,8 +146,23 @@ class ModelConnection:
         self._send(partial(self._send, (replied := trio.Event()).set))
         await replied.wait()
 
-    async def hears_bridge(self):
-        return False
+    async def listen(self, seconds, claim=None):
+        await self.barrier()
+        return []
+
+    def watch(self, patterns, on_message):
+        self._watchers.append((patterns, on_message))
+        for topic, payload in {statistics.UPTIME: b"1", **self.broker.status}.items():
+            if matches(patterns, topic):
+                on_message(Message(topic, payload, retain=True))
+
+    def notify(self, message):
+        for patterns, on_message in self._watchers:
+            if matches(patterns, message.topic):
+                on_message(message)
+
+    def subscribe(self, pattern):
+        """Only the probe has such a pattern, and this broker drops nothing that the probe could reveal."""
 
     async def unsubscribe(self, patterns):
         await self.barrier()  # the session's patterns have already replaced the broker's
@@ -161,6 +190,7 @@ class NodeClient:
         self._inbox = Inbox(catch_up, on_gap)
         self._arrival = trio.lowlevel.ParkingLot()
         self.confirm = self._inbox.confirm
+        self._session = SimpleNamespace(inbox=self._inbox)
 
     @property
     def congested(self):
@@ -259,12 +289,21 @@ class NodeClient:
         with trio.move_on_after(timeout):
             while True:
                 await self.connect()
-                if self._checkpoint and (credit := self._inbox.window.take_grant()):
+                if self._checkpoint and (credit := self._inbox.take_grant()):
                     self._broker.grant(self._name, credit)
                 if event := self._inbox.take(confirm):
                     return event
                 with trio.move_on_after(STEP):
                     await self._arrival.park()
+
+
+class ModelCheckpoint(Checkpoint):
+    """A `CheckpointFile` whose subscriptions are `seconds` old."""
+
+    seconds = math.inf
+
+    def age(self):
+        return self.seconds
 
 
 class Site:
@@ -277,7 +316,7 @@ class Site:
         self.skew = 0
         self.booted_at = 0
         self.is_congested = False
-        self.checkpoint = Checkpoint()
+        self.checkpoint = ModelCheckpoint()
         self.log = []
         self.bridge = None  # its cancel scope
         self._nursery = nursery
@@ -337,7 +376,7 @@ class Site:
         return {topic: one.payload.decode() for topic, one in self.broker.stored.items() if "roamcast/" not in topic}
 
     def states(self):
-        return [int(one.payload) for topic, one in sorted(self.broker.stored.items()) if topic.startswith("roamcast/")]
+        return [int(one.payload) for topic, one in sorted(self.broker.stored.items()) if matches([STATES], topic)]
 
     def seen(self):
         return [message.payload.decode() for message in self.broker.seen if not message.topic.endswith("/gap")]

@@ -1,0 +1,66 @@
+"""Flow control between the bridge and its broker's subscribers. No I/O; times are in seconds.
+
+A broker acknowledges a message even if it then drops it for a subscriber whose queue is full. The only feedback is its
+periodic report of all queued messages. After each report, a backlog may fill the queues up to a window, and then flow
+at the rate at which they drained before. While the subscribers keep up, that rate grows by a window per report.
+"""
+
+import math
+
+WINDOW = 500  # messages; the other half of Mosquitto's default queue is for a subscriber that slows down
+# Queues that have not shrunk for this many seconds belong to absent subscribers, which must not hold up the others.
+STALL_TIME = 30.0
+
+
+class Pacer:
+    """Counts the messages with QoS 1 that the bridge publishes.
+
+    Attributes:
+        reported_at: The time of the latest report.
+        sent_at: The time of the latest message.
+    """
+
+    def __init__(self, now: float) -> None:
+        self.reported_at = now
+        self.sent_at = -math.inf
+        self._sent = 0  # since the latest report
+        self._queued = 0  # at that report
+        self._abandoned = 0  # of those, the messages for absent subscribers
+        self._rate = 0.0  # messages per second
+        self._interval = 0.0  # between the last two reports
+        self._moved_at = now  # the latest report that showed short or shrinking queues
+
+    def on_sent(self, now: float) -> None:
+        self._sent += 1
+        self.sent_at = now
+
+    def on_connected(self, queued: int) -> None:
+        """Note an earlier report, which may lack the latest messages."""
+        self._queued = max(self._queued, queued)
+        self._rate = 0.0
+
+    def on_report(self, queued: int, now: float) -> None:
+        """Note how many messages wait in the broker's queues."""
+        self._interval = max(now - self.reported_at, 1.0)  # the first one can follow the start at once
+        rate = max(self._queued + self._sent - queued, 0) / self._interval
+        ran_dry = self._is_paused() and queued <= self._abandoned  # then `rate` is less than the subscribers can take
+        self._rate = max(rate, self._rate) if ran_dry else rate
+        if queued < self._queued or not self._is_paused():
+            self._moved_at = now
+        if now - self._moved_at >= STALL_TIME:
+            self._abandoned = queued
+        self._abandoned = min(self._abandoned, queued)
+        self._queued = queued
+        self._sent = 0
+        self.reported_at = now
+
+    def room(self, now: float) -> float:
+        """Return how many messages of a backlog may be published now."""
+        if self._is_paused():
+            return 0.0
+        drained = self._rate * min(now - self.reported_at, self._interval)
+        return WINDOW - (self._queued - self._abandoned) - self._sent + drained
+
+    def _is_paused(self) -> bool:
+        """Only a pause tells long queues that drain from those that do not."""
+        return self._queued - self._abandoned > WINDOW // 2
