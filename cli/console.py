@@ -69,7 +69,8 @@ def write_bytes(data: bytes) -> None:
         print(data.decode(errors="replace"), flush=True)
         return
     try:
-        sys.stdout.buffer.write(data)
+        while data:  # under PYTHONUNBUFFERED, a disk that fills up takes a part without an error
+            data = data[sys.stdout.buffer.write(data) :]
         sys.stdout.buffer.flush()
     except OSError as error:
         cast(_Stdout, sys.stdout)._on_error(error)

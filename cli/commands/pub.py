@@ -103,7 +103,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.epilog = (
         "Exit codes: 0 published; 2 not published (a bad attribute, an event that is not advertised, or a problem with "
-        "the node). With -l, each bad line is reported and skipped, and the exit code at the end is 2."
+        "the node). With -l, each bad line is reported and skipped, as is a last line that may be cut off, and "
+        "the exit code at the end is 2."
     )
 
 
@@ -168,6 +169,8 @@ def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arg
         if not line.removeprefix(BOM_UTF8).strip():
             continue
         try:
+            if number > 1:  # a single value often lacks a line end, as from printf
+                _check_line_end(line)
             _publish_patiently(client, parse_line(line, common), payload, args)
         except (UserError, RefusedError) as error:
             skipped += 1
@@ -175,6 +178,14 @@ def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arg
         except OutputError as error:  # the event is published, and later ids are discarded
             warn(error)
     return USAGE_ERROR if skipped else 0
+
+
+def _check_line_end(line: bytes) -> None:
+    """Raise UserError for a last line that may be cut off, as when a sensor with buffered output is killed."""
+    # A JSON object that is cut off does not parse.
+    if not line.endswith(b"\n") and not line.lstrip().startswith(b"{"):
+        text = line[:40].decode(errors="replace")
+        raise UserError(f"found {text!r} without a line end, so it may be cut off; end each line with a newline")
 
 
 def _publish_patiently(client: Client, attributes: Attributes, payload: bytes, args: Arguments) -> None:

@@ -93,6 +93,8 @@ def _print(status: Mapping[str, Any], args: Arguments) -> None:
 
 def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     """Yield the lines that show the result of `Client.status`."""
+    from roamcast.node.host.network.problems import SHARED_ID
+
     counters = status["counters"]
     drops = status["drops"]
     subscriptions = status["subscriptions"]
@@ -104,7 +106,9 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     if left_tree := status.get("left_tree"):
         yield f"           {_describe_departure(left_tree)}"
         yield '           strategy = "subscription" on all nodes keeps the tree'
-    if nodes := " ".join(map(str, status["unheard_by"])):
+    has_shared_id = any(problem["name"] == SHARED_ID for problem in status["problems"])
+    if status["unheard_by"] and not has_shared_id:  # neighbors listen to only one of two nodes with an id
+        nodes = " ".join(map(str, status["unheard_by"]))
         yield f"one-way    this node hears {nodes}, but no node hears this one"
         yield f"           check their status for a firewall on UDP port {status['port']}, then this antenna and power"
         yield '           routing needs two-way links; to receive events anyway, all nodes need strategy = "flood"'

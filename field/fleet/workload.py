@@ -64,7 +64,10 @@ class _Recorder:
     def _add_filter(self, method: str, client: str, filter: object) -> None:
         self._add(method, filter=str(filter))
 
+    def unsubscribe(self, client: str, filter: object) -> None:
+        # As in every world, the analysis counts a delivery after the end of its subscription as unwanted.
+        self._add("unsubscribe", filter=str(filter), discard=True)
+
     subscribe = partialmethod(_add_filter, "subscribe")
-    unsubscribe = partialmethod(_add_filter, "unsubscribe")
     advertise = partialmethod(_add_filter, "advertise")
     unadvertise = partialmethod(_add_filter, "unadvertise")

@@ -2,7 +2,10 @@
 
 import math
 import os
+from collections import deque
 from collections.abc import Collection
+
+from roamcast.node.recovery.durable.claim import MAX_CLAIMS, Claim
 
 MAX_CURSORS = 1024  # Publishers that a checkpoint remembers, as many as a node does for one subscriber.
 
@@ -13,12 +16,14 @@ class Checkpoint:
     Attributes:
         name: Identifies the subscriber in the records of all its nodes.
         subscriptions: The start of each subscription, by its filter's normal form.
+        claims: The filters and claims of the latest subscriptions that have ended, the most recent last.
         cursors: The confirmed cursors by publisher, the most recent last.
     """
 
     def __init__(self) -> None:
         self.name = os.urandom(4).hex()
         self.subscriptions: dict[str, float] = {}
+        self.claims: deque[tuple[str, Claim]] = deque(maxlen=MAX_CLAIMS)
         self.cursors: dict[int, str] = {}
 
     def subscribed(self, filter: str, start: float) -> None:
@@ -28,6 +33,10 @@ class Checkpoint:
     def unsubscribed(self, filter: str) -> None:
         """Forget a subscription, so that a later one does not reach back."""
         self.subscriptions.pop(filter, None)
+
+    def claimed(self, filter: str, claim: Claim) -> None:
+        """Note that an ended subscription is still owed its events."""
+        self.claims.append((filter, claim))
 
     def replace_subscriptions(self, filters: Collection[str]) -> list[str]:
         """Before connecting, end and return all subscriptions but those with these normal forms.

@@ -24,16 +24,22 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import restrict
 from roamcast.node.host.boot import boot_id, is_clock_synchronized, uptime
 from roamcast.node.host.control.protocol import BEFORE_BOOT
+from roamcast.node.recovery.durable.claim import MAX_CLAIMS, Claim
 
 _TABLES = (
     "client (name, boot)",
     "subscriptions (filter PRIMARY KEY, start)",
     "cursors (publisher INTEGER PRIMARY KEY, cursor)",
     checkpoint_format.DATES,
+    checkpoint_format.CLAIMS,
 )
 _RESTORE_STARTS = """
     UPDATE subscriptions SET start = min(unix_time + ?, ?) FROM dates
     WHERE dates.filter = subscriptions.filter AND is_synchronized AND start = ?
+"""
+_RESTORE_CLAIMS = """
+    UPDATE claims SET start = min(start_date + :shift - :error, 0.0), end = min(end_date + :shift + :error, 0.0)
+    WHERE end_date IS NOT NULL AND end = 0.0
 """
 CLOCK_ERROR = 1.0  # Seconds by which two readings of a synchronized clock may disagree.
 
@@ -81,6 +87,13 @@ class CheckpointFile(Checkpoint):
         self._execute("DELETE FROM subscriptions WHERE filter = ?", filter)
         self._execute("DELETE FROM dates WHERE filter = ?", filter)
         super().unsubscribed(filter)
+
+    def claimed(self, filter: str, claim: Claim) -> None:
+        booted_at = time.time() - uptime()
+        dates = (booted_at + claim.start, booted_at + claim.end) if is_clock_synchronized() else (None, None)
+        self._execute("REPLACE INTO claims VALUES (?, ?, ?, ?, ?, ?)", *claim, filter, *dates)
+        self._execute("DELETE FROM claims WHERE number <= ?", claim.number - MAX_CLAIMS)
+        super().claimed(filter, claim)
 
     def confirm(self, publisher: int, cursor: str) -> None:
         if self.cursors.get(publisher) != cursor:
@@ -135,13 +148,17 @@ class CheckpointFile(Checkpoint):
             self.name, previous_boot = database.execute("SELECT name, boot FROM client").fetchone()
             if previous_boot != boot:
                 database.execute("UPDATE subscriptions SET start = ?", (BEFORE_BOOT,))
+                database.execute("UPDATE claims SET start = ?, end = 0.0", (BEFORE_BOOT,))
                 database.execute("UPDATE client SET boot = ?", (boot,))
             if is_clock_synchronized():
                 database.execute(_RESTORE_STARTS, (uptime() - time.time() - CLOCK_ERROR, uptime(), BEFORE_BOOT))
+                database.execute(_RESTORE_CLAIMS, {"shift": uptime() - time.time(), "error": CLOCK_ERROR})
             self.subscriptions.update(database.execute("SELECT filter, start FROM subscriptions"))
             self.cursors.update(database.execute("SELECT publisher, cursor FROM cursors"))
             self._dates.update(database.execute("SELECT filter, unix_time FROM dates"))
             self._improve_dates()
+            for *claim, filter in database.execute("SELECT number, start, end, filter FROM claims ORDER BY number"):
+                self.claims.append((filter, Claim(*claim)))
 
     @contextmanager
     def _errors(self) -> Iterator[None]:

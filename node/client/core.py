@@ -18,10 +18,14 @@ from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredE
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
+from roamcast.node.recovery.durable.claim import Claim
 from roamcast.node.recovery.durable.gap import Gap
 from roamcast.node.schema.max_wait import MAX_WAIT
 
 type CatchUp = bool | str | Path | Checkpoint
+
+# A client recognizes this many of its latest events if a restarted node sends them again.
+MAX_RECENT_EVENTS = 16384
 
 log = logging.getLogger("roamcast")
 
@@ -131,6 +135,12 @@ def publication(
     return request | {name: value for name, value in options.items() if value is not None and value is not False}
 
 
+def unsubscription(filter: str, area: object, discard: bool) -> dict[str, object]:
+    """Return an unsubscribe request."""
+    request = {"do": "unsubscribe", "filter": filter, "area": area}
+    return request | {"discard": True} if discard else request
+
+
 class Request:
     """A request and, once it has arrived, its reply. Raises ClientError if `fields` do not fit a line of JSON."""
 
@@ -189,6 +199,9 @@ class Session:
         self._in_flight: Request | None = None
         self._unsynced: list[tuple[Request, dict[str, Any]]] = []  # accepted publications, with their replies
         self._sync = Request({"do": "sync"}, restores=True)  # is queued or in flight while there are any
+        self._recent: deque[str] = deque(maxlen=MAX_RECENT_EVENTS)  # ids of the events without a cursor
+        self._earlier: frozenset[str] = frozenset()  # those of them that earlier connections brought
+        self._has_warned_of_id = False
         self._incoming = bytearray()
         self._outgoing = b""  # the rest of the request in flight
 
@@ -276,6 +289,7 @@ class Session:
         self._waiting = deque(restoring + [request for request in self._waiting if not request.restores])
         self._in_flight = None
         self._unsynced = []
+        self._earlier = frozenset(self._recent)
         self.connected = False
         self._incoming = bytearray()
         self._outgoing = b""
@@ -300,8 +314,7 @@ class Session:
         elif "cursor" in line:
             self._on_update(line)
         elif "event" in line:
-            if not self.inbox.put(self._parse_event(line), line.get("sent")):
-                self._count_lost(1)
+            self._on_event(line)
         elif "denied" in line:
             report_denied(self.denied, str(line["denied"]))
         elif "lost" in line:
@@ -326,6 +339,7 @@ class Session:
         requests: list[Mapping[str, Any]] = [
             {"do": "resume", "name": checkpoint.name, **wait},
             *({"do": "seek", "cursor": cursor} for cursor in self.inbox.resume()),
+            *({"do": "claim", "filter": text, **claim._asdict()} for text, claim in checkpoint.claims),
             *({"do": "subscribe", "filter": text, "start": start} for text, start in checkpoint.subscriptions.items()),
         ]
         self._waiting.extendleft(Request(fields, restores=True) for fields in reversed(requests))
@@ -370,6 +384,17 @@ class Session:
         elif operation == "publish":
             self.unrecorded += not reply.get("recorded", True)
             self.congested = reply.get("congested", False)
+            if reply.get("shared_id"):
+                self._warn_of_shared_id()
+
+    def _warn_of_shared_id(self) -> None:
+        if not self._has_warned_of_id:
+            self._has_warned_of_id = True
+            log.warning(
+                "another running node also has the id %s, so events may wait in this node's log; restart one of the "
+                "two with another id, and durable subscribers get them",
+                self.greeting["node"],
+            )
 
     def _on_synced(self, outcome: dict[str, Any]) -> None:
         for request, reply in self._unsynced:
@@ -385,7 +410,18 @@ class Session:
         elif request["do"] == "subscribe":
             checkpoint.subscribed(reply["filter"], reply["start"])
         elif request["do"] == "unsubscribe":
+            if "claim" in reply:
+                checkpoint.claimed(reply["filter"], Claim(**reply["claim"]))
             checkpoint.unsubscribed(reply["filter"])
+
+    def _on_event(self, line: dict[str, Any]) -> None:
+        """Queue an event, unless it came before the node's restart. A node that crashed cannot know which ones did."""
+        if line["event"] in self._earlier and "retain" not in line:
+            return
+        if self.inbox.put(self._parse_event(line), line.get("sent")):
+            self._recent.append(line["event"])
+        else:
+            self._count_lost(1)
 
     def _on_update(self, line: dict[str, Any]) -> None:
         gap = Gap(**line["gap"]) if "gap" in line else None

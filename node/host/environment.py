@@ -93,6 +93,7 @@ class HostEnvironment(Environment):
         self._warnings: set[str] = set()
         self.limiter = RateLimiter(self)  # not the broker's, whose state must be reproducible from the journal
         self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
+        self.on_shared_id: Callable[[], object] | None = None  # called when another node is found to have this id
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""
@@ -147,6 +148,8 @@ class HostEnvironment(Environment):
             self._warn_once(
                 f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id"
             )
+            if other == self.totals.node and self.on_shared_id is not None:
+                self.on_shared_id()
         elif kind == "settings_differ":
             self._warn_once(
                 f"node.{fields['key']} is {fields['ours']} here but {fields['theirs']} at neighbor "

@@ -13,17 +13,58 @@ from roamcast.migrations import node_log
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import boot_id, uptime
 from roamcast.node.host.reactor import READ, CallbackGroup
-from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
+from roamcast.node.host.set_aside import DAMAGED, FOREIGN, hide_from_others, set_aside
 from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
 
 CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
 PAGE_BYTES = 1024  # Bytes of a page. A commit writes whole pages, so small ones spare an SD card.
 DAMAGE_CODES = sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB
+MODE = 0o640  # Of a new database, which holds payloads. SQLite gives its other files the same mode.
 
 
 def database_path(state: Path) -> Path:
     """Return the database that belongs to a node's state file."""
     return state.with_name(f"{state.name.removesuffix('.json')}.events.db")
+
+
+def connect(path: Path) -> sqlite3.Connection:
+    """Open or create a database for writing, unreadable for other users. Raises sqlite3.Error and OSError."""
+    if not path.exists():
+        path.touch(MODE)
+    hide_from_others(path)
+    database = sqlite3.connect(path, check_same_thread=False)
+    try:
+        database.executescript(f"PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")
+    except sqlite3.Error:
+        database.close()
+        raise
+    return database
+
+
+def create_tables(database: sqlite3.Connection, path: Path) -> None:
+    """Bring a new or earlier database to the current format, within the caller's transaction."""
+    for table in TABLES:
+        database.execute(f"CREATE TABLE IF NOT EXISTS {table} (key INTEGER PRIMARY KEY, time, checksum, data)")
+    database.execute("CREATE TABLE IF NOT EXISTS clock (boot, offset, time)")
+    node_log.upgrade(database, path)
+
+
+def continue_clock(database: sqlite3.Connection) -> tuple[float, bool]:
+    """Return the offset (s) of the database's clock from the uptime, and whether this is its first use in this boot."""
+    boot, offset, saved_at = database.execute("SELECT * FROM clock").fetchone() or (None, 0.0, 0.0)
+    if boot == boot_id():
+        return offset, False
+    [logged_at] = database.execute(f"SELECT max(time) FROM {LOG}").fetchone()
+    offset = max(saved_at, logged_at or 0.0)
+    database.execute("DELETE FROM clock")
+    database.execute("INSERT INTO clock VALUES (?, ?, ?)", (boot_id(), offset, offset + uptime()))
+    return offset, True
+
+
+def write_row(database: sqlite3.Connection, table: str, row: Row) -> None:
+    """Add or replace a row."""
+    values = row.key, row.time, node_log.checksum(row.key, row.time, row.data), row.data
+    database.execute(f"REPLACE INTO {table} VALUES (?, ?, ?, ?)", values)
 
 
 class SqliteStorage:
@@ -112,24 +153,14 @@ class SqliteStorage:
 
     def _connect(self) -> Opened:
         self._disconnect()
-        writer = self._writer = sqlite3.connect(self._path, check_same_thread=False)
-        writer.executescript(f"PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")
+        writer = self._writer = connect(self._path)
         if writer.execute("PRAGMA quick_check(1)").fetchall() != [("ok",)]:
             raise StorageError(f"{self._path}: the database is damaged", is_damage=True)
         with writer:
             writer.execute("BEGIN")
-            for table in TABLES:
-                writer.execute(f"CREATE TABLE IF NOT EXISTS {table} (key INTEGER PRIMARY KEY, time, checksum, data)")
-            writer.execute("CREATE TABLE IF NOT EXISTS clock (boot, offset, time)")
-            node_log.upgrade(writer, self._path)
-            size, logged_at = writer.execute(
-                f"SELECT total(length(data) + {ROW_OVERHEAD}), max(time) FROM {LOG}"
-            ).fetchone()
-            boot, offset, saved_at = writer.execute("SELECT * FROM clock").fetchone() or (None, 0.0, 0.0)
-            if has_rebooted := boot != boot_id():
-                offset = max(saved_at, logged_at or 0.0)
-                writer.execute("DELETE FROM clock")
-                writer.execute("INSERT INTO clock VALUES (?, ?, ?)", (boot_id(), offset, offset + uptime()))
+            create_tables(writer, self._path)
+            [size] = writer.execute(f"SELECT total(length(data) + {ROW_OVERHEAD}) FROM {LOG}").fetchone()
+            offset, has_rebooted = continue_clock(writer)
         self._clock_offset = offset
         self._reader = sqlite3.connect(self._path, check_same_thread=False)
         was_damaged, self._was_damaged = self._was_damaged, False
@@ -147,9 +178,7 @@ class SqliteStorage:
             with self._errors(), self._writer as writer:
                 for change in changes:
                     if isinstance(change, Put):
-                        row = change.row
-                        values = row.key, row.time, node_log.checksum(row.key, row.time, row.data), row.data
-                        writer.execute(f"REPLACE INTO {change.table} VALUES (?, ?, ?, ?)", values)
+                        write_row(writer, change.table, change.row)
                     else:
                         span = change.first, change.last
                         writer.execute(f"DELETE FROM {change.table} WHERE key BETWEEN ? AND ?", span)

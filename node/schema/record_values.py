@@ -75,6 +75,7 @@ GAP_REASONS = {
     "expired": "their lifetime is over",
     "log_lost": "its log was damaged, deleted or restored from a copy",
     "replaced": "a newer retained value has arrived first",
+    "unsubscribed": "too many subscriptions have ended since that node was last heard",
     "evicted": "a full store has dropped this retained value, so later subscribers do not get it; raise cache_bytes",
 }
 LINK_LOST = {

@@ -25,6 +25,7 @@ from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CLIENT_QUEUE_BYTES
 from roamcast.node.link.auth.signatures import SIGNATURE_BYTES
+from roamcast.node.recovery.durable.claim import Claim
 from roamcast.node.recovery.durable.participant import STORAGE_ADVICE
 from roamcast.node.recovery.durable.subscriber import Update
 from roamcast.node.roaming.device import Device
@@ -61,6 +62,7 @@ class Server(Protocol):
     connections: dict[str, Connection]
 
     def status(self) -> dict[str, Any]: ...
+    def has_shared_id(self) -> bool: ...
 
 
 class Connection:
@@ -228,8 +230,7 @@ class Connection:
                 return {"start": self._broker.durable.subscriber(self._name).start_of(subscription)}
             return {}
         if operation == "unsubscribe":
-            self._broker.unsubscribe(self._name, request["filter"])
-            return {"held": self._filters.pop(request["filter"], "") is None}
+            return self._unsubscribe(request["filter"], request.get("discard", False))
         if operation == "advertise":
             self._broker.advertise(self._name, request["filter"])
             return {"routed": "advertised" in self._broker.config.features()}
@@ -244,10 +245,27 @@ class Connection:
         if operation == "seek":
             self._broker.seek(self._name, request["cursor"])
             return {}
+        if operation == "claim":
+            claim = Claim(request["number"], float(request["start"]), float(request["end"]))
+            self._broker.claim(self._name, request["filter"], claim)
+            return {}
         if operation == "grant":
             self._broker.grant(self._name, request["credit"])
             return {}
         return self._control.status()
+
+    def _unsubscribe(self, subscription: Filter, discard: bool) -> dict[str, Any]:
+        """End a subscription. A durable one keeps its claim to the outstanding events, unless they are discarded."""
+        is_held = subscription in self._filters
+        claim = None
+        if is_held and self._is_durable and not discard:
+            claim = self._broker.durable.subscriber(self._name).new_claim(subscription)
+        self._filters.pop(subscription, None)
+        self._broker.unsubscribe(self._name, subscription)
+        if claim is None:
+            return {"held": is_held}
+        self._broker.claim(self._name, subscription, claim)
+        return {"held": True, "claim": claim._asdict()}
 
     def _resume(self, name: str, max_wait: float | None) -> None:
         """Take the program's lasting name, unless its previous connection is still open."""
@@ -280,8 +298,12 @@ class Connection:
             payload = protocol.decode_bytes("payload", request.get("payload", ""))
             options = EventOptions(request.get("lifetime"), request.get("retain", False), request.get("clear", False))
         _refuse_oversized(self._broker, attributes, payload)
-        event = str(self._broker.publish(self._name, attributes, payload, options))
-        return {"event": event, "congested": True} if self._broker.is_congested() else {"event": event}
+        reply: dict[str, Any] = {"event": str(self._broker.publish(self._name, attributes, payload, options))}
+        if self._broker.is_congested():
+            reply["congested"] = True
+        if self._control.has_shared_id():
+            reply["shared_id"] = True
+        return reply
 
     def _commit(self, reply: dict[str, Any], synced: bool) -> None:
         """Write a publication's record, and reply: at once, or when the event is on disk."""

@@ -60,7 +60,7 @@ _AREA = Key("area", "any")
 # The keys of each request besides "do". The broker checks those of type "any".
 _REQUESTS = {
     "subscribe": _keys(_FILTER, _AREA, Key("cleared", "bool"), Key("start", "float", unit="s")),
-    "unsubscribe": _keys(_FILTER, _AREA),
+    "unsubscribe": _keys(_FILTER, _AREA, Key("discard", "bool")),
     "publish": _keys(
         Key("attributes", "table", required=True),
         Key("payload", "text"),
@@ -80,6 +80,12 @@ _REQUESTS = {
     "position": _keys(Key("x", "float", required=True), Key("y", "float", required=True)),
     "resume": _keys(Key("name", "text", longest=32, required=True), MAX_WAIT),
     "seek": _keys(Key("cursor", "text", required=True)),
+    "claim": _keys(
+        _FILTER,
+        Key("number", "int", range=(1, 1 << 31), required=True),
+        Key("start", "float", unit="s", required=True),
+        Key("end", "float", unit="s", required=True),
+    ),
     "grant": _keys(Key("credit", "int", unit="bytes", range=(1, 1 << 24), required=True)),
 }
 _REQUIRED = {operation: [name for name in keys if keys[name].required] for operation, keys in _REQUESTS.items()}

@@ -94,6 +94,11 @@ class ControlServer:
         status = node_status(self.broker, self._totals, 0 if self.records is None else self.records.lost)
         return status | {"clients": [connection.status() for connection in self.connections.values()]}
 
+    def has_shared_id(self) -> bool:
+        """Return whether another running node has this node's id."""
+        now = self.broker.endpoint.env.now() * self.broker.config.time_scale
+        return self.broker.local.node in self._totals.shared_ids(now)
+
     def _denied(self, client: str, subscription: Filter) -> None:
         if client in self.connections:
             self.connections[client].denied(subscription)

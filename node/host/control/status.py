@@ -5,13 +5,18 @@ from typing import Any
 
 from roamcast.node import __version__, schema
 from roamcast.node.broker.broker import Broker
-from roamcast.node.host.network.problems import Problem
+from roamcast.node.host.network.problems import Problem, shared_id
 from roamcast.node.link.reliable.channel import Channel
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import NodeId
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.ratelimit import LOG_INTERVAL
 
 MAX_LISTED_CHARACTERS = 1 << 18  # of all filters, so that the status fits a line of the control protocol
 MAX_LISTED_GAPS = 8  # The latest gap notices that the status shows.
+MAX_SHARED_IDS = 16  # The latest ids of two nodes each that the status shows.
+# A shared id is recorded once per LOG_INTERVAL, and counts as corrected after this many seconds without a record.
+SHARED_ID_LIFETIME = 1.5 * LOG_INTERVAL
 # The records of dropped events, and the name under which each is counted.
 DROP_RECORDS = {
     "event_dropped": "{reason}",
@@ -27,7 +32,9 @@ class Totals:
     """Sums up a node's records since its start."""
 
     def __init__(self, node: NodeId, port: int = schema.header().port) -> None:
+        self.node = node
         self.port = port
+        self._shared_ids: BoundedDict[NodeId, float] = BoundedDict(MAX_SHARED_IDS)  # with their latest times (s)
         self.problems: list[Problem] = []  # of the host's network set-up, which the daemon keeps current
         self._own_prefix = f"{node}."  # of the ids of this node's events
         self.started = 0.0  # s
@@ -68,6 +75,12 @@ class Totals:
             self.left_tree_at = now
         elif kind == "node_started":
             self.started = now
+        elif kind == "identity_conflict":
+            self._shared_ids.put(fields["peer"], now)
+
+    def shared_ids(self, now: float) -> list[NodeId]:
+        """Return the ids that two running nodes have at the time `now` (s)."""
+        return sorted([node for node, seen_at in self._shared_ids.items() if now - seen_at < SHARED_ID_LIFETIME])
 
 
 def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dict[str, Any]:
@@ -76,6 +89,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
     sent, received, dropped = node.endpoint.traffic.unreported()
     counters = totals.counters.copy()
     counters.update(datagrams_sent=sent, datagrams_received=received, records_lost=records_lost)
+    problems = [shared_id(one, one == totals.node) for one in totals.shared_ids(now)] + totals.problems
     return {
         "version": __version__,
         "wire_version": schema.header().version,
@@ -87,7 +101,7 @@ def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dic
         "interfaces": list(totals.interfaces.values()),
         "port": totals.port,
         "authenticated": node.endpoint.keys is not None,
-        "problems": [problem._asdict() for problem in totals.problems],
+        "problems": [problem._asdict() for problem in problems],
         **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
         "subscriptions": _subscriptions(node),
         "log": {

@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 # A node's address announcements use the port that is this far above its own. A fleet's commands use the one between.
 ANNOUNCEMENT_PORT_OFFSET = 2
+# The name of the problem that two nodes have one id.
+SHARED_ID = "shared id"
 # An ordinary user's PATH lacks the folders of administrative programs.
 _PROGRAM_FOLDERS = "/usr/sbin:/sbin:/usr/bin:/bin"
 
@@ -35,6 +37,13 @@ def shared_address(address: str, first: str, second: str) -> Problem:
     """Describe two hosts, named in words, that have the same address."""
     found = f"{first} and {second} both have the address {address}, so they cannot hear each other"
     return Problem("shared address", found, 'give each host its own address, or set family = "ipv6" on all nodes')
+
+
+def shared_id(node: int, is_own: bool) -> Problem:
+    """Describe two running nodes that have the same id."""
+    hosts = "this node and another one" if is_own else "two other nodes"
+    found = f"{hosts} both have the id {node}, so their events may not arrive"
+    return Problem(SHARED_ID, found, "restart one of them with another id; durable subscribers then get its events")
 
 
 def reverse_path(interface: str, address: str, node: int) -> Problem:

@@ -6,7 +6,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     start, stop, flush, inject, rekey, signing, position
     datagram   data and source in base64, signal in dBm
     timer      its number, in the order in which timers were set; a unicast with feedback sets two, one per failure
-    attach, detach, resume, seek, grant, subscribe, unsubscribe, advertise, unadvertise, publish
+    attach, detach, resume, seek, claim, grant, subscribe, unsubscribe, advertise, unadvertise, publish
     sync       a program begins to wait for a commit
     committed  the end of a commit, with its error if it failed
     storage    follows an input during which the node queried its storage, with the result
@@ -41,6 +41,7 @@ from roamcast.node.host.recording.journal_storage import JournaledStorage
 from roamcast.node.link.auth.keys import Key, Keyring
 from roamcast.node.link.auth.signing import SigningKeys, as_json
 from roamcast.node.link.endpoint import Decode
+from roamcast.node.recovery.durable.claim import Claim
 from roamcast.node.recovery.durable.subscriber import OnUpdate
 from roamcast.node.routing.local_clients import Deliver
 from roamcast.node.schema import secret
@@ -242,6 +243,10 @@ class JournaledBroker(Broker):
     def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
         self._input("subscribe", client=client, filter=str(subscription), **({} if start is None else {"start": start}))
         return super().subscribe(client, subscription, start)
+
+    def claim(self, client: str, subscription: Filter | str, claim: Claim) -> None:
+        self._input("claim", client=client, filter=str(subscription), **claim._asdict())
+        super().claim(client, subscription, claim)
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self._input("unsubscribe", client=client, filter=str(subscription))

@@ -23,6 +23,7 @@ from roamcast.node.host.recording.journal import FORMAT, code_digest, key_finger
 from roamcast.node.host.recording.journal_storage import MissingResultError, ReplayStorage
 from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.link.auth.signing import from_json
+from roamcast.node.recovery.durable.claim import Claim
 from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
@@ -279,6 +280,9 @@ class _Incarnation:
                 return _request(broker.seek, line["client"], line["cursor"])
             case "grant":
                 return _request(broker.grant, line["client"], float(line["credit"]))
+            case "claim":
+                claim = Claim(int(line["number"]), float(line["start"]), float(line["end"]))
+                return _request(broker.claim, line["client"], line["filter"], claim)
             case "committed":
                 return self._env.storage.end_of_commit(line)
             case "subscribe":

@@ -36,26 +36,31 @@ class Cursor:
     Attributes:
         position: None until the publisher has answered.
         epochs_ahead: The epochs from which events were delivered before the position reached them.
+        settled: The number of the last claim whose events are all before the position (claims.py).
     """
 
     def __init__(self, publisher: NodeId) -> None:
         self.publisher = publisher
         self.position: LogPosition | None = None
         self.epochs_ahead: list[Epoch] = []
+        self.settled = 0
         self._ranges: dict[Epoch, list[tuple[int, int]]] = {}  # sorted, and both ends are included
 
     def encode(self) -> str:
         """Return the text that a program stores."""
         ranges = list(self._ranges.items())
-        return compact_json.dumps([self.publisher, self.position, self.epochs_ahead, ranges])
+        optional = [{"settled": self.settled}] if self.settled else []
+        return compact_json.dumps([self.publisher, self.position, *optional, self.epochs_ahead, ranges])
 
     @classmethod
     def decode(cls, text: str) -> Cursor:
         """Return the cursor for a result of `encode`. Raises ValueError."""
         try:
             # Cursors that were stored up to wire version 11 have a further item, which no longer matters.
-            publisher, position, *_, ahead, ranges = json.loads(text)
+            publisher, position, *optional, ahead, ranges = json.loads(text)
             cursor = cls(_number(publisher))
+            if optional and isinstance(optional[0], dict):
+                cursor.settled = _number(optional[0]["settled"])
             if position is not None:
                 cursor.position = LogPosition(_number(position[0], lowest=1), _number(position[1]))
             cursor.epochs_ahead = list(map(_number, ahead))

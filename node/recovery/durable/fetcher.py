@@ -25,6 +25,7 @@ from typing import NamedTuple
 from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
 from roamcast.node.recovery.durable.cursor import Cursor, LogPosition
+from roamcast.node.recovery.durable.links import CLOCK_DRIFT
 from roamcast.node.recovery.durable.own_filters import changes_message
 from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
 from roamcast.node.recovery.durable.reply_entry import GAPS, Entry, Kind
@@ -35,6 +36,8 @@ from roamcast.node.wire.events import decode_event
 
 # A request lists at most this many runs of events, as its schema allows. The log sends the others again.
 MAX_LISTED = schema.bound("LOG_REQUEST", "held")
+# An entry's age is rounded down by less than this many seconds.
+AGE_RESOLUTION = 0.001
 
 
 class FetchState(State):
@@ -111,7 +114,7 @@ class Fetcher:
         epochs = [*cursor.epochs_ahead, *buffer.epochs()]
         if heartbeat_epoch is not None:
             epochs.append(heartbeat_epoch)
-        filters = self._sink.filters
+        filters = self._sink.filters_for(cursor)
         uptime = self._sink.uptime()
         filters.issue(uptime)
         upload = b""
@@ -147,7 +150,7 @@ class Fetcher:
         cursor = self._cursor
         asked_at = request.message.position
         is_in_same_epoch = cursor.position is None if asked_at is None else cursor.is_in(asked_at[0])
-        if request.revision != self._sink.filters.revision or not is_in_same_epoch:
+        if not self._has_same_filters(request) or not is_in_same_epoch:
             return False
         end = LogPosition(*reply.end)
         if request.highest.get(end.epoch, 0) > end.sequence:
@@ -156,15 +159,28 @@ class Fetcher:
         entries = list(map(Entry._make, reply.entries))
         if asked_at is not None and entries and entries[0].kind == Kind.LOG_LOST and entries[0].epoch != asked_at[0]:
             self._restart(entries.pop(0), end.epoch)
+        sent_at = self._sink.uptime(request.sent_at - self._env.now())
+        read_until = -math.inf
         for entry in entries:
-            if not self._apply(entry, request.message, reply.hop_count, uptime - entry.age / 1000):
+            published_at = uptime - entry.age / 1000
+            earliest = _earliest_time(entry, end.epoch, sent_at)
+            if not self._apply(entry, request.message, reply.hop_count, published_at, published_at - earliest):
                 return False
+            if entry.kind in (Kind.EVENT, Kind.PART, Kind.HELD):  # other entries may bear the time of the reply
+                read_until = earliest
         cursor.advance(LogPosition(*reply.position))
         self._partial_after = LogPosition(*reply.position)
         self.must_fetch = not reply.is_last
         if reply.is_last:
             self._finish(request, reply)
+            read_until = sent_at
+        if self._sink.settle_claims(cursor, read_until) and asked_at is not None:
+            self._buffer.report_gap(None, LogPosition(end.epoch, end.sequence + 1), "unsubscribed")
         return True
+
+    def _has_same_filters(self, request: Request) -> bool:
+        filters = self._sink.filters_for(self._cursor)
+        return (request.message.generation, request.revision) == (filters.announcement.generation, filters.revision)
 
     def _restart(self, start: Entry, current: Epoch) -> None:
         """Go to the start of a log that lacks the position's epoch. Its events may precede those already delivered."""
@@ -174,7 +190,9 @@ class Fetcher:
         before = LogPosition(current, 1 + (start.sequence if start.epoch == current else 0))
         self._buffer.report_gap(after, before, "log_lost")
 
-    def _apply(self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float) -> bool:
+    def _apply(
+        self, entry: Entry, request: wire.LogRequest, hop_count: int, published_at: float, time_error: float
+    ) -> bool:
         """Handle an entry, and return whether it was valid."""
         buffer = self._buffer
         position = LogPosition(entry.epoch, entry.sequence)
@@ -185,7 +203,7 @@ class Fetcher:
             self._pass_marker(position, published_at)
             return True
         if position in buffer:
-            buffer.deliver_in_turn(buffer.take(position)._replace(published_at=published_at))
+            buffer.deliver_in_turn(buffer.take(position)._replace(published_at=published_at, time_error=time_error))
             return True
         if self._cursor.is_handled(position):
             self._cursor.advance(position)
@@ -199,7 +217,8 @@ class Fetcher:
         event = decode_event(data)
         if event is None or event[:3] != (self._cursor.publisher, *position) or not self._sink.verify(event):
             return False
-        buffer.deliver_in_turn(Arrival(event._replace(hop_count=hop_count), published_at, recovered=True))
+        event = event._replace(hop_count=hop_count)
+        buffer.deliver_in_turn(Arrival(event, published_at, recovered=True, time_error=time_error))
         return True
 
     def _set_partial(self, data: bytes) -> None:
@@ -241,3 +260,10 @@ class Fetcher:
                     buffer.report_gap(LogPosition(epoch, 0), LogPosition(current, 1), "log_lost")
                 for position in buffer.lowest(epoch):
                     buffer.deliver_out_of_turn(buffer.take(position), is_late=True)
+
+
+def _earliest_time(entry: Entry, current: Epoch, sent_at: float) -> float:
+    """Return the earliest possible time of an entry. Like `sent_at` of the request, it is in s of the host's uptime."""
+    if entry.epoch != current:  # the age lacks any time for which the publisher's host was off
+        return -math.inf
+    return sent_at - (entry.age / 1000 + AGE_RESOLUTION) * (1 + 3 * CLOCK_DRIFT)

@@ -72,6 +72,15 @@ class OwnFilters:
         self.revision += 1
         return self.starts.pop(subscription)
 
+    def replace(self, starts: dict[Filter, float]) -> None:
+        """Add and remove filters, so that those with these starts remain."""
+        for subscription, start in list(self.starts.items()):
+            if starts.get(subscription) != start:
+                self.remove(subscription)
+        for subscription, start in starts.items():
+            if subscription not in self.starts:
+                self.add(subscription, start)
+
     def first_start(self) -> float:
         """Return the start of the oldest filter, or infinity."""
         if self._first_start is None:

@@ -1,7 +1,8 @@
 """A durable subscriber's checkpoint, whose version is SQLite's `user_version`.
 
 Version 0 has two forms. The later one has the tables of version 1. The earlier one, with another `application_id`, has
-times and event ids in place of cursors. Version 2 adds the date of each subscription's start.
+times and event ids in place of cursors. Version 2 adds the date of each subscription's start, and the table
+`claims`. Its cursors may count the settled claims.
 """
 
 import ast
@@ -15,6 +16,7 @@ FORMAT = Format("a client's checkpoint", 2)
 APPLICATION_ID = 0x524F4132
 _APPLICATION_ID_WITHOUT_CURSORS = 0x524F414D
 DATES = "dates (filter PRIMARY KEY, unix_time, is_synchronized)"
+CLAIMS = "claims (number INTEGER PRIMARY KEY, start, end, filter, start_date, end_date)"  # dates if synchronized
 
 type NormalForm = Callable[[str, object], str]  # of a filter and its area, which may be None
 
@@ -38,6 +40,7 @@ def upgrade(database: sqlite3.Connection, normal_form: NormalForm, before_boot: 
         _add_cursors(database, normal_form, before_boot)
     if _pragma(database, "user_version") < FORMAT.version:
         database.execute(f"CREATE TABLE {DATES}")
+        database.execute(f"CREATE TABLE {CLAIMS}")
         label(database)
 
 

@@ -19,12 +19,27 @@ def test_bad_lines_are_reported_and_skipped(node, tmp_path):
     lines = ["1.5}", "21.5", '{"value": NaN}', "", "22", f"note={'x' * 1500}", f"note={'x' * 2_000_000}", "value:=23"]
     with Client(node.socket) as reader:
         reader.subscribe("*")
-        done = here("pub", "-l", "--control", node.socket, cwd=tmp_path, stdin="\n".join(lines))
+        done = here("pub", "-l", "--control", node.socket, cwd=tmp_path, stdin="\n".join(lines) + "\n")
         assert [reader.receive(PATIENCE).attributes["value"] for _ in range(3)] == [21.5, 22, 23]
     assert done.returncode == 2
     reports = done.stderr.splitlines()
     assert [report.split(": ")[1] for report in reports] == ["line 1", "line 3", "line 6", "line 7"]
     assert reports[-1].endswith("(skipped, 4 in all)")
+
+
+@pytest.mark.extended
+def test_a_line_that_may_be_cut_off_is_reported_and_not_retained(node, tmp_path):
+    node.start()
+    node.ready()
+    cases = {"1013.5\n1013.5\n1": 1013.5, "21.5": 21.5, '1\n{"value": 2}': 2, '3\n{"value": 4': 3, "5\n ": 5}
+    for text, last in cases.items():
+        with start("pub", "-l", "-r", "kind=a", "--control", node.socket, cwd=tmp_path, stdin=subprocess.PIPE) as pub:
+            _, errors = pub.communicate(text, PATIENCE)
+        with Client(node.socket) as reader:
+            reader.subscribe("*")
+            assert reader.receive(PATIENCE).attributes["value"] == last
+        assert pub.returncode == (2 if last in (1013.5, 3) else 0)
+        assert ("line 3: found '1' without a line end" in errors) == (last == 1013.5)
 
 
 def test_lines_wait_for_a_node_that_starts_late_or_restarts(node, tmp_path):

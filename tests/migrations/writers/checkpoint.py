@@ -1,4 +1,4 @@
-"""The checkpoint of a subscriber with two subscriptions, which has read one event of node 1."""
+"""The checkpoint of a subscriber with two subscriptions and a claim, which has read one event of node 1."""
 
 import json
 import tempfile
@@ -24,6 +24,8 @@ def write(folder):
             with Client(node.socket, catch_up=folder / "checkpoint") as client:
                 for subscription, area in SUBSCRIPTIONS.items():
                     client.subscribe(subscription, area=area)
+                client.subscribe("m > 0")
+                client.unsubscribe("m > 0")
                 client.publish({"n": 1})
                 client.receive(PATIENCE)
         finally:

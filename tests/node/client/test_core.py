@@ -56,6 +56,20 @@ def test_current_filters_are_restored_once_and_before_other_requests(session):
     assert session.reconnects == 2
 
 
+def test_an_event_that_a_restarted_node_repeats_arrives_once_unless_it_is_retained(session):
+    def receive(*lines):
+        for line in lines:
+            feed(session, {"attributes": {}, "payload": "", "hops": 1, "published": 0.0} | line)
+        return [event.id for event in iter(session.next_event, None)]
+
+    first, value = {"event": "7.1.1"}, {"event": "7.1.2", "retain": "key"}
+    assert receive(first, value) == ["7.1.1", "7.1.2"]
+    for new in ("7.1.3", "7.1.4"):
+        session.connection_lost()
+        feed(session, GREETING)
+        assert receive(first, value, {"event": new}) == ["7.1.2", new]
+
+
 def test_a_publication_that_may_have_happened_is_not_repeated(session):
     request = session.submit(PUBLISH)
     session.data_sent(len(session.data_to_send()))

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import stat
 import subprocess
 import time
 from contextlib import suppress
@@ -199,3 +200,17 @@ def test_the_log_in_place_of_the_state_is_refused_without_advice_to_remove_it(no
     done = roamcast(*node.command("--state", tmp_path / "1.state.events.db")[4:])
     assert (done.returncode, "not a node's state" in done.stderr) == (2, True)
     assert "remove" not in done.stderr.replace(str(tmp_path), "")
+
+
+@pytest.mark.extended
+def test_the_database_is_unreadable_for_others_and_an_earlier_one_becomes_so(nodes, tmp_path):
+    node = nodes("1", 1)
+    for expected in (3, 4):
+        node.start("--state", str(tmp_path / "state.json"))
+        node.ready()
+        files = list(tmp_path.glob("state.events.db*"))
+        assert [path.stat().st_mode & stat.S_IRWXO for path in files] == [0] * expected
+        node.end(signal.SIGKILL)  # leaves SQLite's other files
+        (tmp_path / "state.events.db.damaged").touch()
+        for path in tmp_path.glob("state.events.db*"):
+            path.chmod(0o644)

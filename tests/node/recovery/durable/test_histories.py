@@ -388,6 +388,36 @@ class ChangingHistory(History):
         self.publish(self.rng.choice(list(self.world.brokers)))
 
 
+class ClaimingHistory(ChangingHistory):
+    """Every withdrawn range keeps its claim, and a subscriber may be left without any filter."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.periods = []  # a host, a value of n, and the start and the end of a subscription to it
+
+    def subscribe(self, host):
+        program = self.world.programs.get(host)
+        if program is not None and program.node is None:
+            return
+        for low in self.rng.sample(self.values[::6], self.rng.choice([1, 1, 3])):
+            text = f"n >= {low} and n < {low + 6}"
+            pairs = [(host, n) for n in range(low, low + 6)]
+            if pairs[0] in self.subscribed_at:
+                program.unsubscribe(text, keeps_claim=True)
+                self.withdrawn.update(pairs)
+                self.periods += [(*pair, self.subscribed_at.pop(pair), self.world.time) for pair in pairs]
+            else:
+                program = self.world.subscribe(host, text)
+                self.subscribed_at.update(dict.fromkeys(pairs, self.world.time))
+        self.world.run(self.rng.choice([0.0001, 0.05, 0.2]))
+        self.publish(self.rng.choice(list(self.world.brokers)))
+
+    def is_due(self, host, event):
+        time, n, *_ = self.published[event]
+        was_subscribed = any(period[:2] == (host, n) and period[2] < time < period[3] for period in self.periods)
+        return super().is_due(host, event) or (was_subscribed and event in self.world.acknowledged)
+
+
 def check_history(seed, kind=History):
     with checked_silences(lambda: history.world.time):
         history = kind(seed)
@@ -413,6 +443,11 @@ def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_p
 def test_each_event_is_delivered_or_reported_while_filters_change_between_events(seed, monkeypatch):
     monkeypatch.setattr(chain_table, "HEARTBEAT_LINKS", 1)
     check_history(seed, ChangingHistory)
+
+
+@pytest.mark.seeds(3, extended=16)
+def test_each_event_is_delivered_or_reported_although_its_subscription_has_ended_since(seed):
+    check_history(seed, ClaimingHistory)
 
 
 @pytest.mark.seeds(2, extended=12)

@@ -41,6 +41,8 @@ class Program:
         node.resume(READER, self._on_update, self._world.max_waits.get(self._host))
         for cursor in self._inbox.resume():
             node.seek(READER, cursor)
+        for text, claim in self.checkpoint.claims:
+            node.claim(READER, text, claim)
         for text, start in self.checkpoint.subscriptions.items():
             node.subscribe(READER, text, start)
         self.read()
@@ -53,8 +55,12 @@ class Program:
         subscription = self.node.subscribe(READER, text)
         self.checkpoint.subscribed(str(subscription), self.node.durable.subscriber(READER).start_of(subscription))
 
-    def unsubscribe(self, text):
+    def unsubscribe(self, text, keeps_claim=False):
+        claim = self.node.durable.subscriber(READER).new_claim(parse(text)) if keeps_claim else None
         self.node.unsubscribe(READER, text)
+        if keeps_claim:
+            self.checkpoint.claimed(str(parse(text)), claim)
+            self.node.claim(READER, text, claim)
         self.checkpoint.unsubscribed(str(parse(text)))
 
     def _on_update(self, update):
@@ -119,6 +125,9 @@ class DurableWorld(RadioWorld):
         self._clock_offsets[host] = max((row.time for row in self.disks[host].tables[LOG]), default=0.0) - uptime
         if (program := self.programs.get(host)) is not None:
             program.checkpoint.subscriptions = dict.fromkeys(program.checkpoint.subscriptions, BEFORE_BOOT)
+            claims = program.checkpoint.claims
+            for index, (text, claim) in enumerate(list(claims)):
+                claims[index] = text, claim._replace(start=BEFORE_BOOT, end=uptime)
         return self.boot(host)
 
     def end(self, host):
