@@ -92,10 +92,9 @@ class ProgramHost:
         return [json.loads(line)["attributes"]["value"] for line in self.lines(name)]
 
     def close(self) -> None:
-        for name, program in self.programs.items():
+        for program in self.programs.values():
             with program:
                 program.kill()
-            print(f"host {self.number}, {name}: {self.text(f'{name}.err')[-1000:]}")
 
 
 @contextmanager
