@@ -215,6 +215,7 @@ def test_a_restarted_device_keeps_its_filters_and_continues_after_its_confirmed_
         client.confirm(events[0])
         assert (client.broker, client.unsent, client._device.endpoint.keys) == (None, 3, keys)
     assert list(checkpoint.subscriptions) == ["n > 0"]
+    assert [(text, claim.number) for text, claim in checkpoint.claims] == [("m > 0", 1)]
     with connect() as client:
         assert [client.receive(PATIENCE).id for _ in range(2)] == sent[1:]
         assert [(lag.publisher, lag.events) for lag in client.lag()] == [(7, 0)]

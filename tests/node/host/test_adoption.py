@@ -10,6 +10,7 @@ from roamcast.node import wire
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.host import identity
 from roamcast.node.host.adoption import adopt_log
+from roamcast.node.host.control.status import Totals
 from roamcast.node.host.files import file_lock
 from roamcast.node.recovery.durable.sink import Arrival
 from tests.migrations.databases import query
@@ -77,6 +78,24 @@ def test_default_state_files_are_searched_for_a_stopped_node_with_a_shared_id(no
     assert query(adopted, "SELECT count(*) FROM log") == [(2,)]
     assert not adopted.stat().st_mode & stat.S_IRWXO
     assert not (tmp_path / "node-4.events.db").exists()
+
+
+@pytest.mark.parametrize("is_twin", [True, False])
+def test_a_heartbeat_with_the_own_id_shows_a_distant_twin_unless_it_may_precede_the_start(is_twin):
+    world = chain(2)
+    world.run(60)
+    age = 0 if is_twin else 60_000
+    foreign = wire.Heartbeat(0, 77, 1, (), 5, None, age, (0, 9, 1))
+    world.brokers[1].endpoint.broadcast(foreign)
+    world.run(1)
+    assert [record["peer"] for record in world.of_kind("identity_conflict")] == [0] * is_twin
+
+
+def test_a_shared_id_stays_in_the_status_until_its_records_cease():
+    totals = Totals(1)
+    for now, peer in [(10.0, 7), (20.0, 1), (80.0, 1)]:
+        totals.add(now, "identity_conflict", {"peer": peer, "epochs": [1, 2]})
+    assert [totals.shared_ids(now) for now in (99.0, 169.0, 171.0)] == [[1, 7], [1], []]
 
 
 def test_a_subscriber_skips_only_the_adopted_events_that_it_has_had_under_the_former_id():

@@ -483,3 +483,23 @@ def test_programs_set_the_position_and_use_areas(node, tmp_path):
         assert (event.attributes, event.position, event.area) == ({"n": 3}, (5, 5), (4, 4, 9, 9))
         line = json.loads(sub.stdout.readline())
         assert (line["attributes"], line["position"], line["radius"]) == ({"n": 4}, [-5, -5], 20)
+
+
+@pytest.mark.extended
+def test_an_ended_subscription_brings_its_backlog_unless_that_is_discarded(node, tmp_path):
+    journal = tmp_path / "journal"
+    node.start("--journal", str(journal))
+    node.ready()
+    with Client(node.socket, catch_up=tmp_path / "sub.db") as client:
+        for n in (1, 2, 3):
+            client.subscribe(f"n = {n}")
+    with Client(node.socket) as publisher:
+        kept, _ = (publisher.publish({"n": n}) for n in (1, 2))
+        with Client(node.socket, catch_up=tmp_path / "sub.db") as client:
+            client.unsubscribe("n = 1")
+            client.unsubscribe("n = 2", discard=True)
+        last = publisher.publish({"n": 3})
+    with Client(node.socket, catch_up=tmp_path / "sub.db") as client:
+        assert [client.receive(PATIENCE).id for _ in range(2)] == [kept, last]
+    node.end()
+    assert "all the same" in roamcast("journal", journal, "--check", node.records).stdout

@@ -39,6 +39,9 @@ class Program:
         self.connections = {"local-1": self.connection}
         self.greeting = self.read()
 
+    def has_shared_id(self):
+        return False
+
     def tick(self):
         pass
 
