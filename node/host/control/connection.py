@@ -264,7 +264,7 @@ class Connection:
         self._broker.unsubscribe(self._name, subscription)
         if claim is None:
             return {"held": is_held}
-        self._broker.claim(self._name, subscription, claim)
+        claim = self._broker.claim(self._name, subscription, claim)
         return {"held": True, "claim": claim._asdict()}
 
     def _resume(self, name: str, max_wait: float | None) -> None:

@@ -244,9 +244,9 @@ class JournaledBroker(Broker):
         self._input("subscribe", client=client, filter=str(subscription), **({} if start is None else {"start": start}))
         return super().subscribe(client, subscription, start)
 
-    def claim(self, client: str, subscription: Filter | str, claim: Claim) -> None:
+    def claim(self, client: str, subscription: Filter | str, claim: Claim) -> Claim:
         self._input("claim", client=client, filter=str(subscription), **claim._asdict())
-        super().claim(client, subscription, claim)
+        return super().claim(client, subscription, claim)
 
     def unsubscribe(self, client: str, subscription: Filter | str) -> None:
         self._input("unsubscribe", client=client, filter=str(subscription))

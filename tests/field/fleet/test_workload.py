@@ -111,4 +111,4 @@ def test_a_device_keeps_the_options_of_its_events_and_takes_its_position_only_fr
         (tmp_path / "calls").write_bytes(workload.encode(scenario, 1, follows_movement))
         calls = {method: given for _, method, given in player.read_calls(tmp_path / "calls")}
         assert (calls["publish"]["lifetime"], calls["publish"]["retain"]) == (60, "door")
-        assert (calls.get("set_position"), calls["unsubscribe"]) == (position, calls["subscribe"])
+        assert (calls.get("set_position"), calls["unsubscribe"]) == (position, calls["subscribe"] | {"discard": True})

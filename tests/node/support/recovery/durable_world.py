@@ -59,8 +59,7 @@ class Program:
         claim = self.node.durable.subscriber(READER).new_claim(parse(text)) if keeps_claim else None
         self.node.unsubscribe(READER, text)
         if keeps_claim:
-            self.checkpoint.claimed(str(parse(text)), claim)
-            self.node.claim(READER, text, claim)
+            self.checkpoint.claimed(str(parse(text)), self.node.claim(READER, text, claim))
         self.checkpoint.unsubscribed(str(parse(text)))
 
     def _on_update(self, update):
