@@ -101,7 +101,9 @@ class _File(Output):
             offset = file.seek(max(self._size() - 2 * MAX_UNSYNCED_BYTES, 0))
             tail = file.read()
         whole = tail.rfind(b"\n") + 1
-        self.earlier_events = {found.decode() for found in _EVENT_ID.findall(tail, 0, whole)}
+        if earlier := _EVENT_ID.findall(tail, 0, whole):
+            os.fdatasync(self._descriptor)  # these events will be confirmed, and a killed run has not synced them
+            self.earlier_events = {found.decode() for found in earlier}
         if whole == len(tail):
             return
         rest = tail[whole:].strip(b"\0")  # a power cut can leave zeros in place of data

@@ -24,8 +24,8 @@ EXTRAS = {"sign": "cryptography", "encryption": "cryptography", "mqtt": "paho-mq
 FILES = {
     ".": "__init__.py compiled.py errors.py toml_file.py py.typed",
     "node": "**/*.py **/*.toml **/*.service",
-    "cli": "__init__.py __main__.py arguments.py attributes.py console.py errors.py hosts.py keys.py location.py "
-    "main.py signals.py bootstrap/__init__.py bootstrap/extras.py",
+    "cli": "__init__.py __main__.py arguments.py attributes.py console.py durable_output.py errors.py hosts.py "
+    "keys.py location.py main.py signals.py bootstrap/__init__.py bootstrap/extras.py",
     "cli/commands": "__init__.py doctor.py journal.py key.py mqtt.py node.py pub.py radio.py status.py sub.py",
     "emulation": "__init__.py linux/__init__.py linux/kernel.py",
     "field": "__init__.py fleet/__init__.py fleet/device/**/*.py fleet/management/*.py",
