@@ -113,6 +113,7 @@ TIERS = {
 class Arguments(argparse.Namespace):
     tier: Tier | None
     regression: bool
+    digests: bool
     histories: int | None
     mutants: bool
     coverage: bool
@@ -134,6 +135,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--regression",
         action="store_true",
         help="only compare a dozen scenarios with their stored results; add --write to store new ones, or --seed-set N",
+    )
+    choice.add_argument(
+        "--digests",
+        action="store_true",
+        help="only check that small runs give exactly their stored output; add --write to store the new one",
     )
     choice.add_argument(
         "--mutants",
@@ -159,6 +165,8 @@ def run(args: Arguments) -> int:
     os.environ.pop("PYTHONSAFEPATH", None)  # `python -m tests...` must find the current folder
     # Debian has `ip` and babeld outside an ordinary user's PATH.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+    if args.digests:
+        return subprocess.call([sys.executable, "-m", "tests.digests", *args.others])
     if args.regression:
         if args.seed is not None:
             raise UserError("--seed: found with --regression, which has fixed seeds; use --seed-set 1, 2 or 3")

@@ -1,0 +1,1 @@
+"""The regression check: short scenarios against their stored results (docs/development/testing.md)."""
