@@ -119,6 +119,7 @@ nav:
       - reference/records.md
       - reference/messages.md
       - reference/api.md
+      - reference/parts.md
       - reference/strategies.md
       - reference/control-protocol.md
       - reference/papers.md

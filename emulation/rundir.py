@@ -229,7 +229,7 @@ class RunDirectory:
 
     def keep(self, name: str, content: bytes) -> None:
         """Store a file, creating its subfolder if needed. Raises DiskFull."""
-        (self.path / name).parent.mkdir(exist_ok=True)
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
         self._write(name, content)
 
     def discard(self) -> None:

@@ -193,11 +193,15 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
         directory.manifest["parts"] = [
             {"key": key, **extra.get(key, {}), **plugin.manifest_entry()} for key, plugin in loaded.items()
         ]
+    copies: dict[str, bytes] = {}  # by name, because several plug-ins may share a file or a module
     for plugin in loaded.values():
+        copies |= plugin.module_texts()
         name = plugin.file.name
         text = plugin.text()
         if any(other.file.name == name and other.sha256 != plugin.sha256 for other in loaded.values()):
             name = f"{plugin.file.stem}-{plugin.sha256[:8]}{plugin.file.suffix}"
+        copies[name] = text
+    for name, text in copies.items():
         directory.keep(f"parts/{name}", text)
 
 

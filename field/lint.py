@@ -13,7 +13,7 @@ from roamcast.field.logs import NodeLog
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.files import LOCK_SUFFIX
 from roamcast.node.host.recording.logs import rotated_files
-from roamcast.node.schema.config import as_text, keys
+from roamcast.node.schema.config import PLUGIN_KEYS, as_text, keys
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, RECORD_SYNC_INTERVAL
 from roamcast.node.types import NodeId
 
@@ -122,7 +122,7 @@ def check_ends(logs: Sequence[NodeLog], ends: Mapping[IncarnationId, float], con
 def check_settings(logs: Sequence[NodeLog], clocks: Clocks, config: NodeConfig | None) -> Iterator[str]:
     """Compare the settings that the nodes recorded with each other and with `config`."""
     members = [incarnation for log in logs for incarnation in log.incarnations if incarnation.id in clocks]
-    for key in (key.name for key in keys().values() if key.shared):
+    for key in (key.name for key in keys().values() if key.shared or key.name in PLUGIN_KEYS):
         nodes_by_value = defaultdict(set)
         for member in members:
             if key in member.settings:

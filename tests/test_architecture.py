@@ -213,14 +213,31 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
     assert not wrong
 
 
+@pytest.mark.parametrize("folder", ["node/repair", "docs/examples/own-parts"])
+def test_repairs_and_handoffs_use_only_the_public_interface(folder):
+    documented = set(re.findall(r"`(\w+)", (ROOT / "docs/reference/parts.md").read_text()))
+    paths = [path for path in modules(folder) if path.name != "__init__.py"]
+    nodes = [item for path in paths for item in ast.walk(parsed(path))]
+    attributes = [item for item in nodes if isinstance(item, ast.Attribute)]
+    own = {item.name for item in nodes if isinstance(item, ast.FunctionDef)}
+    own |= {item.id for item in nodes if isinstance(item, ast.Name) and isinstance(item.ctx, ast.Store)}
+    own |= {item.attr for item in attributes if isinstance(item.ctx, ast.Store) and ast.unparse(item.value) == "self"}
+    used = {item.attr for item in attributes if ast.unparse(item.value) in ("self", "search", "request", "move")}
+    assert used
+    assert used - own <= documented
+    imported = {name for path in paths for _, name in imports(parsed(path))}
+    foreign = {name for name in imported if name.partition(".")[0] not in sys.stdlib_module_names}
+    assert all(name.startswith(("node.repair", "node.handoff")) for name in foreign)
+
+
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     files = [f"strategies/mesh/{name}.py" for name in ("base", "forwarding", "subscribers")]
-    files += ["routing/services.py", "routing/strategy.py"]
+    files += ["routing/services.py", "routing/strategy.py", "parts/part.py"]
     bases = [found for file in files for found in classes(ROOT / "node" / file)]
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    examples = [*modules("docs/examples"), *modules("node/strategies/baselines")]
+    examples = [*modules("docs/examples/prophet"), *modules("node/strategies/baselines")]
     for path in [
         ROOT / "node/strategies/mesh/structureless.py",
         ROOT / "node/strategies/mesh/semi_probabilistic.py",

@@ -15,7 +15,7 @@ from roamcast.analysis.metrics.window import DATAGRAM_FIELDS, WindowSums
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.node.schema import records as record_kinds
 from roamcast.node.schema.description import all_families
-from roamcast.node.schema.record_values import message_families, schema_type
+from roamcast.node.schema.record_values import message_families, purpose_family, schema_type
 
 
 def by_type(sums: WindowSums, misrouted: int) -> pd.DataFrame:
@@ -24,9 +24,8 @@ def by_type(sums: WindowSums, misrouted: int) -> pd.DataFrame:
     `cost` is from `normalized`, given the number of `misrouted` event messages.
     """
     sent = _rounded(sums.sent, "type", {"messages": "int64", "bytes": "int64", "filters": "float64"})
-    families = message_families()
-    names = map(schema_type, sent["type"])
-    sent["family"] = [families.get(name) or all_families().get(name, "other") for name in names]
+    families = all_families() | message_families()
+    sent["family"] = [purpose_family(name) or families.get(schema_type(name), "other") for name in sent["type"]]
     sent["cost"] = normalized(sent, misrouted)
     return sent.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)
 

@@ -1,4 +1,4 @@
-"""`roamcast example`: list the shipped scenarios, studies and strategies, or copy one to edit."""
+"""`roamcast example`: list the shipped scenarios, studies and protocols, or copy one to edit."""
 
 import argparse
 import shlex
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from roamcast.cli.errors import UserError
 
-HELP = "list the shipped scenarios, studies and strategies, or copy one to edit"
+HELP = "list the shipped scenarios, studies and protocols, or copy one to edit"
 
 
 class Arguments(argparse.Namespace):
@@ -29,6 +29,7 @@ def run(args: Arguments) -> int:
             ("Scenarios, for `run`", examples.scenarios()),
             ("Studies, for `sweep`", examples.studies()),
             ("Strategies, to edit as plug-ins", examples.strategies()),
+            ("Repairs, likewise", examples.repairs()),
         ):
             print(f"{title}:")
             for name, path in files.items():
@@ -43,8 +44,9 @@ def run(args: Arguments) -> int:
     for path, written in copies.items():
         print(f"Wrote {path}" if written else f"Kept your edited {path}")
     file = shlex.quote(str(next(iter(copies))))
-    if name in examples.strategies():
-        print(f"After editing: ROAMCAST_ROUTING_PLUGINS={file} roamcast run SCENARIO --set node.strategy=my_{name}")
+    keys = dict.fromkeys(examples.strategies(), "strategy") | dict.fromkeys(examples.repairs(), "parent_selection")
+    if key := keys.get(name):
+        print(f"After editing: ROAMCAST_ROUTING_PLUGINS={file} roamcast run SCENARIO --set node.{key}=my_{name}")
     else:
         print(f"After editing: roamcast {'sweep' if name in examples.studies() else 'run'} {file}")
     return 0

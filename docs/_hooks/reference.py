@@ -31,6 +31,7 @@ from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
+from roamcast.node.parts import Part
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
@@ -73,9 +74,11 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }
-INHERITED = {"Client": [BaseClient], "MeshStrategy": [MeshForwarding]}  # base classes that have no entry of their own
+# Base classes that have no entry of their own on the page.
+INHERITED = {"Client": [BaseClient], "BaseStrategy": [Part], "MeshStrategy": [MeshForwarding]}
 # Users get instances of these classes from Roamcast.
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
+NOT_CONSTRUCTED |= {"Search", "RouteRequest"}
 WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
 PROPHET = "roamcast_prophet.py"
 MESSAGE_FAMILIES = {
@@ -270,6 +273,8 @@ def _class(target: type, definition: ast.ClassDef) -> Iterator[str]:
     if constructor:
         yield _call(name, constructor)
     yield from _docstring(definition)
+    if name == "BaseStrategy":
+        yield list(_docstring(_definition(Part)))[-1]  # its attributes
     if constructor:
         yield from _docstring(constructor)
     if any(ast.unparse(base) == "NamedTuple" for base in definition.bases):
@@ -426,6 +431,10 @@ GENERATORS = {
         "roamcast.node.strategies.strategy",
         *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "SendFailure", "Subscribers", "BoundedDict"),
         "select_relays",
+    ),
+    "part-class": lambda: _api("roamcast.node.parts", "Part"),
+    "repair-classes": lambda: _api(
+        "roamcast.node.repair", "Repair", "Search", "Candidate", "RouteRequest", "NeighborStatus"
     ),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
     "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),

@@ -32,6 +32,8 @@ from roamcast.node.overlay.exchange.coordinator import Exchange
 from roamcast.node.overlay.exchange.interceptor import Interceptor
 from roamcast.node.overlay.optimize.optimizer import Optimizer
 from roamcast.node.overlay.tree import Tree
+from roamcast.node.parts.host import PartHost
+from roamcast.node.parts.part import NodeServices, Part
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.periodic import Periodic
 from roamcast.node.reconcile.strawman import Strawman
@@ -101,7 +103,7 @@ class RoutingCore:
         budget: RecoveryBudget | None = None,
         is_busy: Callable[[], bool] = lambda: False,
         signal: Callable[[NodeId], float | None] = lambda node: None,
-        last_signal: Callable[[NodeId], float | None] = lambda node: None,
+        parts: PartHost | None = None,
         observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
@@ -115,6 +117,9 @@ class RoutingCore:
         self.table = SubscriptionTable() if table is None else table
         self.seen = SeenEvents(endpoint.env.now, config.signatures, endpoint.limiter) if seen is None else seen
         self.store = EventCache(endpoint)
+        if parts is None:  # ideal links have no radio
+            parts = PartHost(NodeServices(endpoint=endpoint, neighbors=Neighborhood()))
+        self.parts = parts
         self.tree = create_tree(self)
         self.recovery = self._create_recovery()
 
@@ -139,7 +144,7 @@ class RoutingCore:
             neighbors=neighbors,
             transport=transport,
             signal=signal,
-            last_signal=last_signal,
+            parts=self.parts,
             has_room=channels.accepts_control,
             is_busy=is_busy,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
@@ -158,7 +163,7 @@ class RoutingCore:
         self.link_filters: list[Callable[[LinkId, wire.Message], bool]] = []
         if self.exchange is not None:
             self.link_filters.append(self.exchange.received)
-        self.add(self.routing, self.tree, self.reconciler, self.recovery)
+        self.add(self.routing, self.parts, self.tree, self.reconciler, self.recovery)
 
     # ---- construction ----------------------------------------------------------------------------------------------
     def _create_recovery(self) -> Gossip | None:
@@ -211,7 +216,11 @@ class RoutingCore:
             return Strawman(ctx)  # only adds and removes links
         name = self._endpoint.config.reconcile
         create = variant or (Periodic if name == "none" else RECONCILERS[name])
-        return create(cast("reconcile.Context[Routing]", ctx))
+        if Part not in getattr(create, "__mro__", ()):
+            return create(cast("reconcile.Context[Routing]", ctx))
+        reconciler = self.parts.allocate(create, "reconcile")
+        reconciler.__init__(ctx)
+        return cast(Reconciler, reconciler)
 
     def optimizer_context(self, costs: optimize.Costs) -> optimize.Context:
         """Return the collaborators of an optimizer. The core must support planned exchanges."""
@@ -234,9 +243,10 @@ class RoutingCore:
                 self.routed_handlers.update(component.routed_handlers)
 
     def start(self, discovery: Component | None = None) -> None:
-        """Start all components. Neighbor `discovery` starts right after the strategy, which adds to the beacons."""
-        strategy, *others = self.components
+        """Start all components. Neighbor `discovery` starts right after the parts, which add to the beacons."""
+        strategy, parts, *others = self.components
         strategy.start()
+        parts.start()
         if discovery is not None:
             discovery.start()
         for component in others:

@@ -14,7 +14,9 @@ from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.link.auth import signing
+from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
+from roamcast.node.repair import Repair
 from roamcast.node.routing.constructor import signature, takes_context
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -51,6 +53,13 @@ _KINDS = {
         "__init__",
         "write `def __init__(self, ctx):`, and call super().__init__ in the constructor",
         determinism.Services(random="ctx.endpoint.env.random", clock="ctx.endpoint.env"),
+    ),
+    "parent_selection": _Kind(
+        Repair,
+        "roamcast.node.repair.Repair",
+        "on_start",
+        "write `def __init__(self):`, and read settings from self.parameters",
+        determinism.Services(random="self.random", clock="self"),
     ),
 }
 
@@ -99,10 +108,12 @@ def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:
         message = f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
         return [source.mistake_in("", message)]
     bases = (MeshStrategy, SubscriptionStrategy, TreeStrategy, kind.interface)
-    interface = next(base for base in bases if issubclass(cls, base))
+    interfaces: list[type] = [next(base for base in bases if issubclass(cls, base))]
+    if issubclass(cls, Part) and not issubclass(interfaces[0], Part):
+        interfaces.append(Part)
     scopes = reachable_scopes(source)
     found = {
-        *hooks.mistakes(source, interface),
+        *hooks.mistakes(source, interfaces),
         *_constructor_mistakes(source, kind),
         *shared_state.mistakes(scopes, kind.initializer),
         *determinism.mistakes(source, scopes, kind.services),
@@ -114,6 +125,10 @@ def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:
 def _constructor_mistakes(source: Source, kind: _Kind) -> Iterator[Mistake]:
     """Yield a mistake if the node cannot call `__init__`, or if that leaves the base class uninitialized."""
     cls: Any = source.cls
+    if not issubclass(cls, Strategy | Reconciler):
+        if takes_context(cls):
+            yield source.mistake_in("__init__", f"the node passes no arguments to __init__; {kind.constructor}")
+        return
     if not takes_context(cls):
         if not issubclass(cls, BaseStrategy):
             yield source.mistake_in("__init__", f"{cls.__name__} needs the node's context; {kind.constructor}")

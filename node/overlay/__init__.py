@@ -18,6 +18,7 @@ from roamcast.node.base.interfaces import (
     TreeChannels,
     TreeListener,
 )
+from roamcast.node.parts.host import PartHost
 from roamcast.node.types import LinkId, NodeId, Route
 
 MAX_DEPTH = 255  # the largest depth that a beacon can carry
@@ -32,6 +33,7 @@ class Context:
     relay: HopRelay
     channels: TreeChannels
     listener: TreeListener
+    parts: PartHost | None = None  # for a tree with a replaceable repair
 
 
 class Plan(NamedTuple):

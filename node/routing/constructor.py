@@ -22,6 +22,8 @@ def create_strategy(cls: Any, ctx: Context) -> Strategy:
 
 def takes_context(cls: Any) -> bool:
     """Return whether a class's `__init__` expects an argument. An optional one counts only if it is named `ctx`."""
+    if cls.__init__ is object.__init__:
+        return False
     _, *parameters = signature(cls.__init__).parameters.values()
     for parameter in parameters:
         is_required = parameter.default is parameter.empty and parameter.kind is not parameter.VAR_KEYWORD

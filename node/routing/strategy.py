@@ -26,6 +26,7 @@ from roamcast.node.filters.location.attributes import max_hops_of
 from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.link.unicast.one_hop import OneHopTransport
 from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.parts.host import PartHost
 from roamcast.node.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
@@ -57,7 +58,7 @@ class Context:
     neighbors: Neighborhood | None  # in a world with a radio
     transport: OneHopTransport | None  # likewise
     signal: Callable[[NodeId], float | None]  # a neighbor's smoothed signal strength (dBm), if the radio reports it
-    last_signal: Callable[[NodeId], float | None]  # likewise, of its latest datagram
+    parts: PartHost
     has_room: Callable[[LinkId], bool]  # the channels' flow control for subscription changes
     is_busy: Callable[[], bool]  # whether traffic takes much of the airtime
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work

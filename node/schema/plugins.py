@@ -1,4 +1,4 @@
-"""Loads plugins: routing strategies, reconcilers, mobility models and metrics.
+"""Loads plugins: the parts of a node, mobility models and metrics.
 
 A plugin runs with the user's rights, so a scenario can name one but never its file. Code comes only from the entry
 points of installed packages, or from files listed in an environment variable.
@@ -71,6 +71,18 @@ class Plugin(NamedTuple):
     def modules(self) -> list[Path]:
         """Return the files of the author's modules that the plugin imports, directly or indirectly."""
         return list(_imported(self.file))
+
+    def module_texts(self) -> dict[str, bytes]:
+        """Return the source of `modules`, by the relative paths under which a copy of the plugin would import them.
+
+        Raises PluginError if one has changed since it was loaded.
+        """
+        search_path = {Path(folder).resolve() for folder in sys.path}
+        texts = {}
+        for path, digest in _imported(self.file).items():
+            root = next((folder for folder in path.parents if folder in search_path), path.parent)
+            texts[path.relative_to(root).as_posix()] = self._replace(file=path, sha256=digest).text()
+        return texts
 
     def is_stale(self) -> bool:
         """Return whether the file, or a module of its author that it imports, has changed since it was loaded."""

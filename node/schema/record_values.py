@@ -200,6 +200,10 @@ LEFT_TREE = {
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
+# The family of a part's own messages, by the word before their names, as in `repair.Motion`. A strategy's have none.
+PURPOSES = {"repair": "tree", "reconcile": "reconcile"}
+
+
 def message_families() -> dict[str, str]:
     """Return the family of each message type."""
     return {name: message.family for name, message in messages().items()}
@@ -207,7 +211,15 @@ def message_families() -> dict[str, str]:
 
 def counted_type(message_class: str) -> str:
     """Return the type under which records and tables count a STRATEGY_CONTROL with this `kind`."""
-    return f"STRATEGY_CONTROL:{message_class}" if message_class.isidentifier() else "STRATEGY_CONTROL"
+    purpose, _, name = message_class.rpartition(".")
+    is_valid = name.isidentifier() and (name == message_class or purpose in PURPOSES)
+    return f"STRATEGY_CONTROL:{message_class}" if is_valid else "STRATEGY_CONTROL"
+
+
+def purpose_family(counted: str) -> str | None:
+    """Return the family that a counted type has from its purpose, if it names one."""
+    purpose, separator, _ = counted.removeprefix("STRATEGY_CONTROL:").partition(".")
+    return PURPOSES.get(purpose) if separator else None
 
 
 def schema_type(counted: str) -> str:

@@ -73,7 +73,7 @@ def test_a_new_field_and_its_metric_take_three_files_and_keep_earlier_runs_reada
     copy_checkout(tmp_path)
     simulated.link_break(tmp_path / "earlier")
     blocks = pages.all_blocks("development/extending.md")
-    blocks = [block for block in blocks if "joins" in block[2]]
+    blocks = [block for block in blocks if "old_depth" in block[2]]
     assert len(blocks) == 3
     for language, name, text in blocks:
         _apply(tmp_path / name, language, text)
@@ -87,14 +87,16 @@ def test_a_new_field_and_its_metric_take_three_files_and_keep_earlier_runs_reada
     found = python(REPEAT_AND_ANALYSE + ANALYSE_EARLIER)
     lines = [json.loads(line) for text in records(tmp_path / "later").values() for line in text.splitlines()]
     [repair] = [line for line in lines if line["kind"] == "repair_ended" and line["cause"] == "repair"]
-    assert found["later"] == found["measured"] == repair["joins"] > 0
-    assert found["comment"] == "the candidates asked in the last attempt"
+    assert found["later"] == found["measured"] == repair["old_depth"] > 0
+    assert found["comment"] == "hops from the root before the loss"
     assert (found["repairs"], math.isnan(found["earlier"]), found["warnings"]) == (1, True, [])
 
     schema = tmp_path / "node" / "schema" / "records.toml"
-    schema.write_text(schema.read_text(encoding="utf-8").replace('joins = "int?"', 'joins = "int"'), encoding="utf-8")
+    schema.write_text(
+        schema.read_text(encoding="utf-8").replace('old_depth = "int?"', 'old_depth = "int"'), encoding="utf-8"
+    )
     [warning] = python("found = {}" + ANALYSE_EARLIER)["warnings"]
-    assert "repair_ended.joins is missing" in warning
+    assert "repair_ended.old_depth is missing" in warning
 
 
 REPEAT_AND_ANALYSE = """
@@ -106,9 +108,9 @@ from roamcast.emulation import runner
 from roamcast.experiments.studies.backends import measure_scenario
 scenario = topologies.load("earlier/run/scenario.toml")
 found = {
-    "later": analyse_run(runner.run(scenario, Path("later"))).numbers["repair_joins"],
-    "measured": measure_scenario(scenario)["numbers"]["repair_joins"],
-    "comment": table_comments("repair_ended", ["joins"])["joins"],
+    "later": analyse_run(runner.run(scenario, Path("later"))).numbers["repair_old_depth"],
+    "measured": measure_scenario(scenario)["numbers"]["repair_old_depth"],
+    "comment": table_comments("repair_ended", ["old_depth"])["old_depth"],
 }
 """
 ANALYSE_EARLIER = """
@@ -116,7 +118,7 @@ import json
 from roamcast.analysis.pipeline.driver import analyse_run
 result = analyse_run("earlier/run")
 warnings = [one.message for one in result.diagnostics if one.code == "malformed-lines"]
-earlier = {"earlier": result.numbers["repair_joins"], "repairs": result.numbers["repairs"], "warnings": warnings}
+earlier = {"earlier": result.numbers["repair_old_depth"], "repairs": result.numbers["repairs"], "warnings": warnings}
 print(json.dumps(found | earlier))
 """
 
@@ -240,7 +242,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
         (
             ('{"strategy"', '{"tree"'),
             "near.py",
-            'near.py: found \'tree\' in PARTS; a plugin can be a "strategy" or "reconcile"',
+            'near.py: found \'tree\' in PARTS; a plugin can be a "strategy", "reconcile"',
         ),
         (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
         (

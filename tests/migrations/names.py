@@ -18,6 +18,7 @@ _OWNERS = {
     "strategies": r"### (roamcast\.\S+)",
     "tables": r"###? ([a-z_]+)$",
 }
+_CONTINUES = {"parts": "strategies"}  # a name may move between these pages
 _PROSE = ("glossary", "papers")
 _SIGNATURE = re.compile(r"^```text\n\w+(\(.*?)\n```", re.DOTALL | re.MULTILINE)
 _MEMBER = re.compile(r"- `(?:async )?\**(\w+)(\(.*?\))?(?: -> [^`]*)?`:")
@@ -32,8 +33,9 @@ def shown_names(reference):
         if page.stem in _PROSE:
             continue
         for section in re.split(r"^(?=##+ )", page.read_text(encoding="utf-8"), flags=re.MULTILINE):
-            owner = re.match(_OWNERS.get(page.stem, "(?!)"), section.partition("\n")[0])
-            scope = (page.stem, owner[1]) if owner else (page.stem,)
+            stem = _CONTINUES.get(page.stem, page.stem)
+            owner = re.match(_OWNERS.get(stem, "(?!)"), section.partition("\n")[0])
+            scope = (stem, owner[1]) if owner else (stem,)
             paths = [(), *_api_names(section)] if owner else []
             paths += [(name,) for name in _table_names(section)]
             names.update(SEPARATOR.join(scope + path) for path in paths)

@@ -57,7 +57,8 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     if strategy and "force_beacons" in strategy.keys:
         # The analysis needs no beacons, because the world records the radio links.
         node.setdefault("force_beacons", bool(workload.get("roam") or workload.get("catch_up")))
-    if strategy and "positions" in strategy.supplies:
+    parts = (config.keys()[key].choices.get(str(node.get(key))) for key in config.PLUGIN_KEYS)
+    if any(part and "positions" in part.supplies for part in parts):
         workload.setdefault("positions", True)
     if strategy:
         node.setdefault("tree", config.suitable_trees(strategy.name)[0])

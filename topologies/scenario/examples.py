@@ -1,4 +1,4 @@
-"""The shipped scenarios, studies and strategies: finding them by name, and copying them for editing."""
+"""The shipped scenarios, studies and parts: finding them by name, and copying them for editing."""
 
 import os
 import re
@@ -25,7 +25,16 @@ def studies() -> dict[str, Path]:
 
 def strategies() -> dict[str, Path]:
     """Return the files of the strategies whose copies run as plug-ins, by name."""
-    return {path.stem: path for path in sorted(Path(schema.__file__).parents[1].glob("strategies/baselines/[!_]*.py"))}
+    return _node_modules("strategies/baselines")
+
+
+def repairs() -> dict[str, Path]:
+    """Return the files of the built-in repairs, whose copies run as plug-ins, by name."""
+    return _node_modules("repair")
+
+
+def _node_modules(folder: str) -> dict[str, Path]:
+    return {path.stem: path for path in sorted(Path(schema.__file__).parents[1].glob(f"{folder}/[!_]*.py"))}
 
 
 def locate(name: str | Path, folder: Path = Path()) -> Path:
@@ -59,7 +68,7 @@ def copy(name: str, folder: Path) -> dict[Path, bool]:
         ScenarioError: The name is unknown, or `folder` has an edited copy of the example itself. Nothing was written.
         OSError: The folder is not writable.
     """
-    known = scenarios() | studies() | strategies()
+    known = scenarios() | studies() | strategies() | repairs()
     if name not in known:
         raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
     copies = {folder / file: data for file, data in _contents(known[name]).items()}

@@ -36,23 +36,42 @@ def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator
     except DiskFull, MemoryError, plugins.PluginError:
         raise
     except Exception as error:
-        files = [plugin.file for plugin in config.selected_plugins(scenario.node.model_dump()).values()]
+        selected = config.selected_plugins(scenario.node.model_dump())
+        files = [plugin.file for plugin in selected.values()]
         if not plugins.error_locations(error, files):
             raise
-        host = _failed_host(error, simulation)
+        running = _running_objects(error)
+        host = _failed_host(running, simulation)
         where = "" if host is None else f" on {scenario.naming.describe(host)}"
+        when = f"at {simulation.clock.time:.6f} s"
         cause = plugins.describe_error(error, files)
-        raise plugins.PluginCrash(f"a plug-in failed{where} at {simulation.clock.time:.6f} s: {cause}") from error
+        name = _failed_plugin(error, running, list(selected.values())).name
+        raise plugins.PluginCrash(f'the plug-in "{name}" failed{where} {when}: {cause}') from error
 
 
-def _failed_host(error: Exception, simulation: Simulation) -> int | None:
-    """Return the host whose timer, strategy or reconciler was running. Tracking it would slow down every run."""
+def _running_objects(error: Exception) -> list[object]:
+    """Return the objects whose methods the exception has passed, innermost first."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return [frame.f_locals["self"] for frame in reversed(frames) if "self" in frame.f_locals]
+
+
+def _failed_plugin(error: Exception, running: list[object], selected: list[plugins.Plugin]) -> plugins.Plugin:
+    """Return the plug-in that was running. Several may share a file, so its object is the better evidence."""
+    for instance in running:
+        for plugin in selected:
+            if isinstance(instance, plugin.value):
+                return plugin
+    return next(plugin for plugin in selected if plugins.error_locations(error, [plugin.file]))
+
+
+def _failed_host(running: list[object], simulation: Simulation) -> int | None:
+    """Return the host whose timer or part was running. Tracking it would slow down every run."""
     if isinstance(owner := simulation.clock.failed_owner, SimEnvironment):
         return owner.host
-    running = {
-        id(frame.f_locals["self"]) for frame, _ in traceback.walk_tb(error.__traceback__) if "self" in frame.f_locals
-    }
+    running_ids = set(map(id, running))
     for host, broker in enumerate(simulation.brokers):
-        if isinstance(broker, Broker) and running & {id(broker.routing), id(broker.core.reconciler)}:
-            return host
+        if isinstance(broker, Broker):
+            parts = [broker.routing, broker.core.reconciler, *broker.parts.parts]
+            if not running_ids.isdisjoint(map(id, parts)):
+                return host
     return None

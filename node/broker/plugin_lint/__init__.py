@@ -1,4 +1,4 @@
-"""Finds the mistakes in a strategy or reconciler that would change a result without raising an exception.
+"""Finds the mistakes in a part that would change a result without raising an exception.
 
 Most checks read the plug-in's source before any node starts. So they give the same answer in every world, and cover
 the branches that a short run never takes. They follow no variable or argument, and leave the rest to `snapshot`.

@@ -15,6 +15,8 @@ from roamcast.node.broker.plugin_lint.source import Mistake, Source
 _TAKES_ACTION = {
     "call_later": (1, "action", "lambda"),
     "call_every": (1, "action", "lambda"),
+    "set_timer": (1, "action", "lambda"),
+    "switch_parent": (1, "done", "lambda outcome"),
     "send": (3, "on_failure", "lambda failure"),
     "send_event": (4, "on_failure", "lambda failure"),
 }

@@ -3,19 +3,22 @@
 import ast
 import inspect
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
 from difflib import SequenceMatcher
 from typing import Any
 
 from roamcast.node.broker.plugin_lint.source import Function, Mistake, Source
+from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
+from roamcast.node.repair import Repair
 from roamcast.node.routing.constructor import signature
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.strategies.strategy import MeshStrategy
 
-_ABSTRACT = Strategy.publish, TreeStrategy.next_hops, MeshStrategy.on_event
+_ABSTRACT = Strategy.publish, TreeStrategy.next_hops, MeshStrategy.on_event, Repair.on_parent_lost
 _OTHER_STRATEGY_HOOKS = ("next_hops", "why_undeliverable")  # beside those that begin with "on_"
+_OTHER_HOOKS = (*_OTHER_STRATEGY_HOOKS, "should_rebroadcast", "should_forward_reply", "merge_cost")
 _RESERVED = "table", "links", "_seen", "_local", "_delivery", "_env"  # names that a strategy might reuse by accident
 _HOOK_PREFIX = re.compile(r"_*[oO]n(_|(?=[A-Z]))")
 # From this similarity of two names (0 to 1), one is taken for a misspelling of the other.
@@ -24,22 +27,29 @@ _MISSPELLED = 0.85
 _RELATED = 0.7
 
 
-def mistakes(source: Source, interface: type) -> Iterator[Mistake]:
-    """Yield the misnamed and missing hooks, the wrong signatures, and the attributes that the base class needs."""
-    cls = source.cls
+def mistakes(source: Source, interfaces: list[type]) -> Iterator[Mistake]:
+    """Yield the misnamed and missing hooks, the wrong signatures, and the attributes that the base class needs.
+
+    `interfaces` are Roamcast's classes from which the plug-in derives.
+    """
+    hooks = {name: interface for interface in interfaces for name in _hooks(interface)}
     renamed = set()
-    for mistake, meant in _misnamed(source, interface):
+    for mistake, meant in _misnamed(source, interfaces[0], hooks):
         renamed.add(meant)
         yield mistake
+    for interface in interfaces:
+        yield from _wrong_signatures(source, interface, renamed)
+    yield from _outside_the_class(source, hooks)
+    yield from _reserved_attributes(source, _reserved_names(source.cls))
+
+
+def _wrong_signatures(source: Source, interface: type, renamed: Container[str | None]) -> Iterator[Mistake]:
     for name, required in inspect.getmembers(interface, inspect.isroutine):
         if name.startswith("_") or name in renamed:
             continue
-        if problem := _signature_problem(cls, name, required):
+        if problem := _signature_problem(source.cls, name, required):
             expected = f"expected {name}({_parameters(required)}), as in {interface.__module__}.{interface.__name__}"
             yield source.mistake_in(name, f"{problem}; {expected}")
-    yield from _outside_the_class(source, interface)
-    if issubclass(cls, Strategy):
-        yield from _reserved_attributes(source)
 
 
 def _signature_problem(cls: type, name: str, required: Callable[..., Any]) -> str | None:
@@ -76,14 +86,13 @@ def _hooks(interface: type) -> list[str]:
     public = [name for name, _ in inspect.getmembers(interface, inspect.isroutine) if not name.startswith("_")]
     if interface is Reconciler:
         return public
-    return [name for name in public if name.startswith("on_") or name in _OTHER_STRATEGY_HOOKS]
+    return [name for name in public if name.startswith("on_") or name in _OTHER_HOOKS]
 
 
-def _misnamed(source: Source, interface: type) -> Iterator[tuple[Mistake, str | None]]:
+def _misnamed(source: Source, interface: type, hooks: Mapping[str, type]) -> Iterator[tuple[Mistake, str | None]]:
     """Yield each method that looks like a hook although nothing calls it, with the hook that was probably meant."""
     cls = source.cls
     methods = dict(source.methods(cls))
-    hooks = _hooks(interface)
     undefined = [hook for hook in hooks if hook not in methods]
     inherited = {name for base in cls.__mro__ if not source.is_own(base) for name in vars(base)}
     for name, function in methods.items():
@@ -91,7 +100,7 @@ def _misnamed(source: Source, interface: type) -> Iterator[tuple[Mistake, str | 
             continue
         similarity, closest = max(((_similarity(name, hook), hook) for hook in undefined), default=(0.0, ""))
         has_prefix = _HOOK_PREFIX.match(name) is not None
-        is_misspelled = similarity >= _MISSPELLED and _accepts(function.value, getattr(interface, closest))
+        is_misspelled = similarity >= _MISSPELLED and _accepts(function.value, getattr(hooks[closest], closest))
         is_foreign_hook = name in _OTHER_STRATEGY_HOOKS
         if not (has_prefix or is_misspelled or is_foreign_hook) or _is_mentioned(source, name, function):
             continue
@@ -133,9 +142,9 @@ def _may_be_dispatched(source: Source, name: str, function: Function) -> bool:
     return False
 
 
-def _outside_the_class(source: Source, interface: type) -> Iterator[Mistake]:
+def _outside_the_class(source: Source, hooks: Mapping[str, type]) -> Iterator[Mistake]:
     """Yield the hooks that a wrong indentation has moved to the module, or into another method."""
-    undefined = set(_hooks(interface)) - dict(source.methods(source.cls)).keys()
+    undefined = hooks.keys() - dict(source.methods(source.cls)).keys()
     for file, tree in source.trees.items():
         for parent in ast.walk(tree):
             if not isinstance(parent, ast.Module | ast.FunctionDef):
@@ -148,19 +157,29 @@ def _outside_the_class(source: Source, interface: type) -> Iterator[Mistake]:
                     yield Mistake(file, node.lineno, message)
 
 
-def _reserved_attributes(source: Source) -> Iterator[Mistake]:
+def _reserved_names(cls: type) -> set[str]:
+    """Return the attributes that a plug-in must not assign: read-only ones, and those that a strategy's base uses."""
+    names = set(_RESERVED) if issubclass(cls, Strategy) else set()
+    if issubclass(cls, Part):
+        for name, member in inspect.getmembers(cls):
+            if isinstance(member, property) and member.fset is None:
+                names.add(name)
+    return names
+
+
+def _reserved_attributes(source: Source, reserved: set[str]) -> Iterator[Mistake]:
     for _, function in source.methods(source.cls):
         for node in ast.walk(function.node):
             match node:
                 case ast.Assign(value=value) if ast.unparse(value).startswith("ctx."):
                     continue  # the base class has assigned the same collaborator
                 case ast.Assign() | ast.AnnAssign():
-                    yield from _reserved_targets(function, node)
+                    yield from _reserved_targets(function, node, reserved)
 
 
-def _reserved_targets(function: Function, assignment: ast.stmt) -> Iterator[Mistake]:
+def _reserved_targets(function: Function, assignment: ast.stmt, reserved: set[str]) -> Iterator[Mistake]:
     for node in ast.walk(assignment):
         match node:
-            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()) if name in _RESERVED:
+            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()) if name in reserved:
                 message = f"self.{name} belongs to the base class, so choose another name"
                 yield Mistake(function.file, node.lineno, message)

@@ -57,6 +57,7 @@ class _Search:
     min_quality: float
     scopes: list[Scope]  # still to try
     done: Callable[[Route | None], None]
+    exchanged: Callable[[str], None] | None
     spares: list[tuple[float, Route]] = field(default_factory=list)  # score, cycle
 
 
@@ -96,15 +97,38 @@ class SpareSearch(Component):
         return self._search is None and not self._exchanger.busy and not self._tree.status().repairing
 
     def replace_link(
-        self, link: LinkId, min_quality: float, scopes: list[Scope], done: Callable[[Route | None], None]
+        self,
+        link: LinkId,
+        min_quality: float,
+        scopes: list[Scope],
+        done: Callable[[Route | None], None],
+        exchanged: Callable[[str], None] | None = None,
     ) -> None:
         """Try the scopes until a spare link is found, and exchange the parent `link` for it. A leaf tries only one.
 
-        `done` receives the cycle before the exchange starts, or None.
+        `done` receives the cycle before the exchange starts, or None. `exchanged` receives the outcome of an exchange
+        that this node starts itself.
         """
-        self._search = _Search(link, min_quality, scopes, done)
+        self._search = _Search(link, min_quality, scopes, done, exchanged)
         self._request = (self._request + 1) & 0xFFFF
         self._send_scout(self._search)
+
+    def switch_parent(self, neighbors: tuple[NodeId, ...], done: Callable[[str], None]) -> None:
+        """Exchange the parent link for a direct link to one of these neighbors; see `Repair.switch_parent`."""
+        parent = self._tree.status().parent
+        asked = tuple(node for node in neighbors if node in self._neighbors.two_way and node not in self._tree.links)
+
+        def searched(cycle: Route | None) -> None:
+            if cycle is None:
+                done("no_spare")
+
+        if parent is None or not self.is_idle:
+            done("busy")
+        elif not asked:
+            done("no_spare")
+        else:
+            scope = Scope(0, REPLY_TIMEOUT * (1 + len(asked)), asked)
+            self.replace_link(self._tree.links[parent], MIN_QUALITY, [scope], searched, done)
 
     def _send_scout(self, search: _Search) -> None:
         scope = search.scopes.pop(0)
@@ -146,7 +170,7 @@ class SpareSearch(Component):
         if old := cycle.index(self._local):
             self._source_router.send(cycle[old::-1], wire.TakeSpare(self._request, cycle))
         else:
-            self._exchanger.exchange(cycle, 0)
+            self._exchanger.exchange(cycle, 0, search.exchanged)
 
     # ---- other nodes ----
     def _scout_received(self, sender: Peer, message: wire.Scout) -> None:

@@ -19,7 +19,7 @@ from roamcast.node.overlay import Context
 from roamcast.node.overlay.fixed.endpoint import BrokerAddress
 from roamcast.node.overlay.fixed.neighbors import RoutedNeighbors
 from roamcast.node.overlay.maodv.join import MAX_WALK
-from roamcast.node.overlay.maodv.repair import reconfiguration_path
+from roamcast.node.overlay.maodv.search import reconfiguration_path
 from roamcast.node.overlay.maodv.state import TreeState
 from roamcast.node.overlay.maodv.tree import RootedTree
 from roamcast.node.types import LinkId, NodeId, Route

@@ -1,10 +1,11 @@
 """A MAODV-style tree in each network partition (cugola-murphy-picco-mobile-environment, section 5.1.1).
 
-The paper's protocol is in the first two modules. The others are our additions.
+This package keeps the tree safe. A *repair* (node/repair/) decides when a node leaves its parent, and for which one.
 
 tree        links, the parent pointer and leader beacons (LEADER, PROBE, LEAVE)
-repair      route discovery after the loss of a parent (RREQ, RREP)
-etx_repair  the default variant of that, which chooses by link quality
+repair      the base class of repairs
+search      what a repair can do after the loss of a parent, and its records
+discovery   the checks and the relaying of route requests and replies (RREQ, RREP)
 parents     the cost of a link, and the neighbors that look best as parents
 dense_cell  fewer replies and random backoff among many neighbors
 merge       discovery of a link to another tree (OFFER)

@@ -12,7 +12,7 @@ overlap: two orphans of equal depth can adopt each other. This handshake replace
 3. If the JOIN has not timed out, r commits. ACTIVATE reverses the parent pointers from r to P and opens the link.
 4. After a repair, REPLACED informs the rest of the reconfiguration path.
 
-Only h grants with make before break or an optimizer, on a fixed network, and with `parent_selection = "nearest"`.
+Only h grants in a network with exchanges, on a fixed network, and unless the repair sets `joins_locally`.
 docs/development/loop-freedom.md has the proof and its premises.
 """
 
@@ -112,11 +112,7 @@ class Join:
         self._config = ctx.endpoint.config
         self._local = ctx.endpoint.local.node
         self._tree = tree
-        self._grants_locally = (
-            self._config.tree == "maodv"
-            and self._config.parent_selection == "etx"
-            and "exchanges" not in self._config.features()  # they reverse pointers regardless of the heights
-        )
+        self.grants_locally = False  # set by a tree that keeps the order of the heights
         self._request = self._env.random.getrandbits(31)  # so that replies to an earlier incarnation do not match
         self.pending: _Outgoing | None = None
         self.granted_as_orphan = False  # reset by each repair
@@ -244,7 +240,7 @@ class Join:
             return
         if self._valid_walks is not None:
             self._valid_walks.add_if_new(_join_id(message))
-        if self._grants_locally and self._tree.height.reaches(_height_to_grant(message)):
+        if self.grants_locally and self._tree.height.reaches(_height_to_grant(message)):
             self._end_walk(message)
         elif parent is None:
             self._reply_as_root(message, sender)
@@ -367,7 +363,7 @@ class Join:
         next_hop = self._next_hop(route, index)
         tree.height.raise_to(message.height + index)
         next_height = message.height + index + 1
-        is_too_high = self._grants_locally and tree.height.reaches(next_height)
+        is_too_high = self.grants_locally and tree.height.reaches(next_height)
         if next_hop is None or is_too_high:
             self._restart_repair(lost)
             return

@@ -9,6 +9,7 @@ Our addition: cugola-murphy-picco-mobile-environment describes merges only for f
 The lowest leader does not join others, so it is never busy, and each merge leaves one tree fewer.
 """
 
+from collections.abc import Callable
 from enum import auto
 from typing import NamedTuple
 
@@ -16,7 +17,6 @@ from roamcast.node import wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.dense_cell import DENSE_CELL, random_backoff
 from roamcast.node.overlay.maodv.join import Join
-from roamcast.node.overlay.maodv.parents import link_cost
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
 from roamcast.node.types import NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
@@ -71,7 +71,8 @@ class _Window(NamedTuple):
 class Merge:
     """Detects neighboring trees and, at the leader, joins them."""
 
-    def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
+    def __init__(self, ctx: Context, tree: TreeNode, join: Join, cost: Callable[[NodeId], int]) -> None:
+        """`cost` returns the number of hops that the link to a neighbor counts."""
         self._endpoint = ctx.endpoint
         self._neighbors = ctx.neighbors
         self._relay = ctx.relay
@@ -80,6 +81,7 @@ class Merge:
         self._local = ctx.endpoint.local.node
         self._tree = tree
         self._join = join
+        self._cost = cost
         self._statuses = tree.neighbor_statuses
         self._windows: BoundedDict[NodeId, _Window] = BoundedDict(MAX_WINDOWS)  # by the other leader
         self._leader: NodeId | None = None  # at the last `tree_changed`
@@ -136,11 +138,6 @@ class Merge:
             return False
         is_too_deep_to_offer = other.depth >= DEPTH_LIMIT
         return other.leader < tree.leader or is_too_deep_to_offer
-
-    def _cost(self, node: NodeId) -> int:
-        if self._config.parent_selection != "etx":
-            return 1
-        return link_cost(self._neighbors.etx(node))
 
     def _has_better_link(self, leader: NodeId, cost: int) -> bool:
         """Return whether another neighbor in that tree is reached at less than half the cost."""

@@ -11,9 +11,6 @@ HOPS_PER_ETX = 4  # the cost of one more expected transmission: a lossy link is 
 LIKELY_PARENTS = 2  # asked before a broadcast
 RECENT_INTERVALS = 1.25  # of beacons; a neighbor that has been silent for longer may have left
 MAX_LIKELY_COST = 8.0  # hops
-POOR_COST = 6  # hops; a link that costs this much is given up for a better one
-LOADED_POOR_COST = 13  # likewise while other traffic can destroy three beacons in a row
-SWITCH_GAIN = 3  # the factor by which that link must be cheaper
 
 
 def link_cost(etx: float) -> int:
@@ -26,12 +23,9 @@ class Parents:
 
     def __init__(self, ctx: Context, tree: TreeNode) -> None:
         self._neighbors = ctx.neighbors
-        self._relay = ctx.relay
         self._env = ctx.endpoint.env
-        self._config = config = ctx.endpoint.config
+        self._config = ctx.endpoint.config
         self._tree = tree
-        repairs_by_etx = config.repair and config.parent_selection == "etx"
-        self._may_switch = repairs_by_etx and "exchanges" not in config.features()
 
     def likely(self, depth: int, root_path: Route, max_cost: float = MAX_LIKELY_COST) -> list[NodeId]:
         """Return the best of the neighbors that are too shallow to be descendants of a node at this position."""
@@ -54,24 +48,3 @@ class Parents:
     def alternatives(self) -> list[NodeId]:
         """Return the likely parents besides the current one."""
         return self.likely(self._tree.depth, self._tree.root_path)
-
-    def has_better(self, parent: NodeId) -> bool:
-        """Return whether the link to the parent is so lossy that a repair pays off.
-
-        Congestion must not be the cause.
-        """
-        tree = self._tree
-        if not self._may_switch or not tree.has_leader:
-            return False
-        cost = link_cost(self._neighbors.etx(parent))
-        if cost < POOR_COST and not self._neighbors.is_fading(parent):
-            return False
-        is_quiet = self._relay.was_quiet()
-        poor_cost = POOR_COST if is_quiet else LOADED_POOR_COST
-        if cost >= poor_cost and not self._relay.is_busy():
-            max_cost = cost / SWITCH_GAIN
-        elif is_quiet:
-            max_cost = 1.0  # if all links lose beacons, small differences are random
-        else:
-            return False
-        return bool(self.likely(tree.depth, tree.root_path, max_cost))

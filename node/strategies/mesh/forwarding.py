@@ -11,7 +11,7 @@ from roamcast.node import wire
 from roamcast.node.base.selfishness import withholds
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.routing import message_codec
+from roamcast.node.parts import message_codec
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.subscribers import WILDCARD

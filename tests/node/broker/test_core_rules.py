@@ -124,11 +124,11 @@ def test_a_recovered_event_is_delivered_and_carried():
     assert (world.numbers(0), len(world.brokers[0].store)) == ([1], 1)
 
 
-def test_discovery_starts_after_the_strategy_and_before_the_other_components(core):
+def test_discovery_starts_after_the_parts_and_before_the_other_components(core):
     parts = Mock()
-    core.components = [parts.strategy, parts.tree]
+    core.components = [parts.strategy, parts.host, parts.tree]
     core.start(parts.discovery)
-    assert parts.mock_calls == [call.strategy.start(), call.discovery.start(), call.tree.start()]
+    assert parts.mock_calls == [call.strategy.start(), call.host.start(), call.discovery.start(), call.tree.start()]
 
 
 def test_the_exchange_consumes_its_messages(core, calls):

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.routing import message_codec
+from roamcast.node.parts import message_codec
 from roamcast.node.strategies.baselines.aodv import RouteError
 from roamcast.node.types import Peer
 from tests.node.support.strategies.mesh_node import MeshNode
@@ -52,6 +52,6 @@ def test_a_strategy_learns_its_neighbors_in_order_and_each_change_by_id():
     changes = []
     node.strategy.on_neighbor_up = lambda neighbor: changes.append(("up", neighbor))
     node.strategy.on_neighbor_down = lambda neighbor: changes.append(("down", neighbor))
-    node.strategy.neighbor_up(Peer(7, 3))
-    node.strategy.neighbor_down(Peer(4, 9), "silent")
+    node.broker.parts.neighbor_up(Peer(7, 3))
+    node.broker.parts.neighbor_down(Peer(4, 9), "silent")
     assert (node.strategy.neighbors, changes) == ([2, 5, 7], [("up", 7), ("down", 4)])

@@ -144,7 +144,7 @@ def test_a_plugin_gets_its_features_from_its_class_and_its_parameters_are_checke
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [
-        ('"mine"', '"timed"', "a node.reconcile has that name already"),
+        ('"mine"', '"flood"', "a node.strategy has that name already"),
         ('"mine"', '"my own"', "expected a name of letters"),
         ('"strategy"', '"tree"', "found 'tree' in PARTS"),
         ('"part": Mine', '"part": Mine()', "give the class"),

@@ -12,7 +12,7 @@ from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.link.reliable.channel import MIN_TRIES
-from roamcast.node.overlay.maodv.repair import MAX_REQUEST_ROUTE
+from roamcast.node.overlay.maodv.discovery import MAX_REQUEST_ROUTE
 from roamcast.node.schema import config, config_warnings, secret
 from tests.node.support.radio_world import RadioWorld
 

@@ -40,7 +40,7 @@ def check_overrides(scenario: Scenario) -> Iterator[Finding]:
     last_table = {host: table for table, (_, hosts) in tables.items() for host in hosts}
     settings = scenario.node_settings(last_table)
     for table, (given, hosts) in tables.items():
-        shared = [key for key in given if key in _NETWORK_WIDE or (key in config.keys() and config.keys()[key].shared)]
+        shared = [key for key in given if key in _NETWORK_WIDE or _is_shared(key, given[key], common.get(key))]
         differing = [key for key in shared if given[key] != common[key]]
         for key in differing:
             found = "another key" if key == "secret" else f"{show(given[key])} with node.{key} = {show(common[key])}"
@@ -54,6 +54,10 @@ def check_overrides(scenario: Scenario) -> Iterator[Finding]:
                 if problem not in reported:
                     reported.add(problem)
                     yield f"{table}.{problem[0]}", *problem[1:]
+
+
+def _is_shared(key: str, *values: object) -> bool:
+    return key in config.keys() and any(config.is_shared(key, value) for value in values)
 
 
 def _value_problems(values: Mapping[str, Any]) -> Iterator[Finding]:

@@ -141,7 +141,9 @@ def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]
 
 def _check_plugins(scenario: Scenario) -> Iterator[Finding]:
     """Check that the installed plug-ins have the SHA-256 that the scenario records."""
-    known = {name: choice for key in config.PLUGIN_KEYS for name, choice in config.keys()[key].choices.items()}
+    choices = [choice for key in config.PLUGIN_KEYS for choice in config.keys()[key].choices.values()]
+    known = {choice.name: choice for choice in choices}
+    known |= {choice.name: choice for choice in choices if choice.plugin}  # another key may have a built-in namesake
     for name, digest in scenario.parts.items():
         part = known[name].plugin if name in known else None
         hint = f"name the copy in the run's parts folder, or that file, in {PARTS[1]}"

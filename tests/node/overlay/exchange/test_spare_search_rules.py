@@ -34,7 +34,7 @@ class Searcher(IdealChannels):
     def status(self):
         return TreeStatus(9, 2, 1, self.repairing)
 
-    def exchange(self, cycle, old):
+    def exchange(self, cycle, old, done=None):
         self.exchanges.append((cycle, old))
 
     def start(self):

@@ -15,7 +15,8 @@ from roamcast.node.overlay.maodv.dense_cell import (
     response_cost,
     suppresses_reply,
 )
-from roamcast.node.overlay.maodv.etx_repair import BUSY_BACKOFF
+from roamcast.node.overlay.maodv.state import TreeState
+from roamcast.node.repair.etx import BUSY_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 from tests.support.inputs.crowded_cell import cell, settling
@@ -30,7 +31,7 @@ def share_answered(neighbors: int, apart: float, monkeypatch) -> float:
     world.run(3.0)
     intruder = Intruder(world, 0)
     names = range(1, neighbors + 1)
-    monkeypatch.setattr(intruder.broker.tree.repair._relay, "send", lambda to, reply: answered.add(reply.request))
+    monkeypatch.setattr(intruder.broker.relay, "send", lambda to, reply: answered.add(reply.request))
     for name in names:
         intruder.meet(name)
     for number in range(1, REQUESTS + 1):
@@ -58,8 +59,11 @@ def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
     for name in range(1, neighbors + 1):
         intruder.meet(name)
     repair = intruder.broker.tree.repair
-    repair._select = lambda: chosen.append(world.time)
-    repair._join_done(outcome)
+    repair.on_parent_lost = lambda search: None
+    repair.select = lambda search: chosen.append(world.time)
+    intruder.broker.tree.state = TreeState.ORPHAN
+    intruder.broker.tree.start_repair(None, (0,))
+    repair.search._join_done(None, outcome)
     world.run(MAX_BACKOFF)
     return chosen[0]
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from roamcast.node import wire
 from roamcast.node.overlay import MAX_DEPTH
 from roamcast.node.overlay.maodv.join import MAX_INCOMING, MAX_WALK, roles
-from roamcast.node.overlay.maodv.repair import path_to_common_ancestor, reconfiguration_path
+from roamcast.node.overlay.maodv.search import path_to_common_ancestor, reconfiguration_path
 from roamcast.node.overlay.maodv.state import MAX_PATH, TreeState
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
@@ -571,7 +571,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._incoming.values())) <= 32
     assert len(tree.merge._windows) <= 64
-    assert len(tree.repair._seen) <= 128
+    assert len(tree.discovery._seen) <= 128
     assert len(world.nodes[2].relay._in_flight) <= 128
 
 

@@ -14,7 +14,7 @@ from roamcast.node.overlay.maodv.merge import (
     OFFERS_PER_WINDOW,
     Offer,
 )
-from roamcast.node.overlay.maodv.repair import Candidate
+from roamcast.node.repair import Candidate
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.overlay.maodv_world import LINE, converged
 
@@ -134,7 +134,7 @@ def test_the_depth_rule_holds_for_the_first_attempt(attempt, deeper, answer):
     """cugola-murphy-picco-mobile-environment, 5.1.1: a node deeper than the orphan passes the request up."""
     core, other = non_tree_neighbors()
     sent = relayed(core)
-    core.tree.repair.on_broadcast_rreq(
+    core.tree.discovery.on_broadcast_rreq(
         Peer(other, 1), request((other,), attempt=attempt, depth=core.tree.depth - deeper)
     )
     assert [(type(message), to) for to, message in sent] == [
@@ -145,7 +145,7 @@ def test_the_depth_rule_holds_for_the_first_attempt(attempt, deeper, answer):
 def test_descendants_of_the_orphan_do_not_reply():
     core, other = non_tree_neighbors()
     sent = relayed(core)
-    core.tree.repair.on_broadcast_rreq(Peer(other, 1), request((core.tree.parent, other), depth=9))
+    core.tree.discovery.on_broadcast_rreq(Peer(other, 1), request((core.tree.parent, other), depth=9))
     assert not sent
 
 
@@ -153,11 +153,11 @@ def test_a_request_closes_the_lost_link_at_the_former_parent():
     core = converged(LINE).nodes[1]
     link = core.tree.links[2]
     relayed(core)
-    core.tree.repair.on_broadcast_rreq(
+    core.tree.discovery.on_broadcast_rreq(
         Peer(2, 1), request((2,), reconfiguration_id=link._replace(link_token=link.link_token ^ 1))
     )
     assert link in core.open
-    core.tree.repair.on_broadcast_rreq(Peer(2, 1), request((2,), reconfiguration_id=link))
+    core.tree.discovery.on_broadcast_rreq(Peer(2, 1), request((2,), reconfiguration_id=link))
     assert link not in core.open
 
 
@@ -166,7 +166,7 @@ def test_an_orphan_asks_a_new_neighbor_at_once():
     core.tree.link_failed(core.tree.links[1], "channel")
     broadcasts = []
     core.broadcast = lambda *messages: broadcasts.extend(messages)
-    core.tree.neighbor_up(Peer(9, 1))
+    core.parts.neighbor_up(Peer(9, 1))
     assert [type(message) for message in broadcasts] == [wire.Rreq]
 
 
@@ -204,14 +204,15 @@ def test_a_reply_to_an_earlier_repair_is_late():
     for number in (request - 1, request):
         receives(core, 9, wire.Rrep(number, (2, 9), 1, 1, (9,), False, 1))
     assert core.drops["late"] == 1
-    assert len(core.tree.repair._candidates) == 1
+    assert len(core.tree.repair.search.candidates) == 1
 
 
 @pytest.mark.parametrize("parent_selection", ["etx", "nearest"])
 def test_in_another_tree_the_shallowest_candidate_wins(parent_selection):
     _, core, _ = seeking(parent_selection=parent_selection)
     shallow, deep = (Candidate((2, 9), (9, 50), depth, False, 1) for depth in (1, 3))
-    assert core.tree.repair._rank(shallow) < core.tree.repair._rank(deep)
+    repair = core.tree.repair
+    assert repair.rank(repair.search, shallow) < repair.rank(repair.search, deep)
 
 
 def test_requests_have_a_hop_limit():
@@ -220,7 +221,7 @@ def test_requests_have_a_hop_limit():
     broadcasts = []
     core.broadcast = lambda *messages: broadcasts.extend(messages)
     for hops in ((101, 0), (100, 101, 0)):
-        core.tree.repair.on_broadcast_rreq(Peer(0, 1), request(hops))
+        core.tree.discovery.on_broadcast_rreq(Peer(0, 1), request(hops))
     world.run(world.time + 0.1)
     assert [message.route for message in broadcasts if type(message) is wire.Rreq] == [(101, 0, 1)]
 

@@ -37,7 +37,7 @@ def test_the_subtree_learns_each_position_of_the_node_and_each_position_is_recor
         node.attach()
         node.hear_beacon()
         node.lose_parent()
-        node.tree.repair.stop()
+        node.tree.repair.search.become_leader()
         member, orphan, leader = (beacon for _, beacon in node.take(wire.Leader))
         assert (member.leader, member.depth, member.path, member.seeking) == (LEADER, 2, (LOCAL, PARENT, LEADER), False)
         assert (orphan.leader, orphan.depth, orphan.path, orphan.seeking) == (LOCAL, 0, (LOCAL,), True)

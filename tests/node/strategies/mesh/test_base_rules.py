@@ -4,8 +4,8 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
+from roamcast.node.parts.message_codec import MAX_BYTES
 from roamcast.node.routing.duplicates import WINDOW
-from roamcast.node.routing.message_codec import MAX_BYTES
 from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.strategies.mesh import forwarding
 from roamcast.node.strategies.mesh.event import Event

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node.filters import Filter
-from roamcast.node.routing import message_codec
+from roamcast.node.parts import message_codec
 from roamcast.node.strategies.mesh.structureless import Filters, Header
 from tests.node.support.strategies.mesh_node import MeshNode
 

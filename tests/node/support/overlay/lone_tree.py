@@ -32,6 +32,7 @@ class LoneTree(Core):
         self.give_up = {}
         self.lossy = {}
         self._numbers = count(1)
+        self.parts.start()
         self.tree.start()
 
     def _relay(self, to, message, failed=None, **options):
@@ -93,7 +94,7 @@ class LoneTree(Core):
         """Become the leader of CHILD after a repair without replies, and forget the output so far."""
         self.attach()
         self.lose_parent()
-        self.tree.repair.stop()
+        self.tree.repair.search.become_leader()
         self.forget_output()
 
     def grant(self, join):

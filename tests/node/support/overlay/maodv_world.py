@@ -19,6 +19,8 @@ from roamcast.node.link.unicast.relay import Relay
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.state import SEEKING
 from roamcast.node.overlay.maodv.tree import Maodv
+from roamcast.node.parts.host import PartHost
+from roamcast.node.parts.part import NodeServices
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -48,7 +50,10 @@ class Core:
         self.drops = {}
         self.listener = []
         self.relay = Relay(self, self, CongestionMonitor(self.config.data_rate))
-        self.tree = Maodv(Context(endpoint=self, neighbors=self, relay=self.relay, channels=self, listener=self))
+        self.parts = PartHost(NodeServices(endpoint=self, neighbors=self))
+        self.tree = Maodv(
+            Context(endpoint=self, neighbors=self, relay=self.relay, channels=self, listener=self, parts=self.parts)
+        )
         self.relay.set_handlers(self.tree.relay_handlers)
         self.handlers = {**self.relay.hop_handlers, **self.tree.hop_handlers}
 
@@ -134,6 +139,7 @@ class Core:
 
     # inputs
     def start(self):
+        self.parts.start()
         self.tree.start()
         self.call_later(self.random.random() * self.config.hello_interval, self.hello)
 
@@ -179,7 +185,7 @@ class Core:
                     and any(tuple(peer) == self.local for peer in message.heard)
                 ):
                     self.neighbors[sender.node] = sender
-                    self.tree.neighbor_up(sender)
+                    self.parts.neighbor_up(sender)
                 if sender.node in self.neighbors:
                     self.tree.hello_received(sender, message)
             else:

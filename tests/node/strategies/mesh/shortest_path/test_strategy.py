@@ -8,7 +8,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.link.airtime import transfer_cost
 from roamcast.node.link.unicast.relay import BLOCK_TIME
-from roamcast.node.routing import message_codec
+from roamcast.node.parts import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS

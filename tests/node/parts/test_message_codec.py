@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.routing import message_codec
+from roamcast.node.parts import message_codec
 from roamcast.node.strategies.strategy import EventId, Filter
 
 

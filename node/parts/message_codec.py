@@ -1,4 +1,4 @@
-"""Encodes a strategy's own messages as CBOR arrays, and checks them against their type annotations."""
+"""Encodes a part's own messages as CBOR arrays, and checks them against their type annotations."""
 
 import math
 from collections.abc import Callable, Mapping

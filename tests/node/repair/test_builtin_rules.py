@@ -3,8 +3,10 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.overlay.maodv import etx_repair, repair
+from roamcast.node.overlay.maodv import discovery
 from roamcast.node.overlay.maodv.state import TreeState
+from roamcast.node.repair import Candidate, maodv
+from roamcast.node.repair.etx import BUSY_BACKOFF
 from roamcast.node.types import Peer
 from tests.node.support.overlay.lone_tree import CHILD, HIGH, LEADER, LOCAL, PARENT, LoneTree
 
@@ -42,14 +44,14 @@ def test_each_repair_joins_its_own_best_candidate_and_names_its_own_lost_link(se
         node.run(0.01)
         reply(node, request, best)
         join, waited = node.wait_for(wire.Join)
-        assert waited == pytest.approx(repair.REPLY_WINDOW - 0.01)
+        assert waited == pytest.approx(maodv.REPLY_WINDOW - 0.01)
         assert (join.route, join.reconfiguration_id) == ((LOCAL, best), lost)
         assert join.path == (LOCAL, best, LEADER, PARENT)
         new = node.grant(join)
         assert node.tree.links[node.tree.parent] == new
         node.run(2)
         assert node.recorded("repair_started") == [{"reconfiguration_id": str(lost), "cause": "repair"}]
-        assert node.endings() == [("joined", 1, repair.REPLY_WINDOW)]
+        assert node.endings() == [("joined", 1, maodv.REPLY_WINDOW)]
         assert not node.take(wire.Join) + node.take(wire.Rreq)
 
 
@@ -131,7 +133,7 @@ def test_silent_likely_parents_are_followed_by_a_broadcast_whose_first_reply_sho
         request, waited = node.wait_for(wire.Rreq)
         assert (request.attempt, waited) == (1, node.config.request_wait / 2)
         reply(node, request, 3)
-        assert node.wait_for(wire.Join)[1] == repair.REPLY_WINDOW
+        assert node.wait_for(wire.Join)[1] == maodv.REPLY_WINDOW
 
 
 def test_each_attempt_has_its_own_candidates_and_its_own_share_of_joins():
@@ -141,9 +143,9 @@ def test_each_attempt_has_its_own_candidates_and_its_own_share_of_joins():
         for far_ends in ([2, 3, 4, 6, 8], [3, 4, 6, 8, 9], [4, 6, 8, 9, 20]):
             for far_end in far_ends:
                 reply(node, request, far_end)
-            for number, far_end in enumerate(far_ends[: repair.JOINS_PER_ATTEMPT]):
+            for number, far_end in enumerate(far_ends[: maodv.JOINS_PER_ATTEMPT]):
                 join, waited = node.wait_for(wire.Join)
-                assert (join.route[1], waited) == (far_end, 0 if number else repair.REPLY_WINDOW)
+                assert (join.route[1], waited) == (far_end, 0 if number else maodv.REPLY_WINDOW)
                 node.refuse(join, "met")
             if request.attempt < 3:
                 request, _ = node.wait_for(wire.Rreq, within=0)
@@ -154,7 +156,7 @@ def test_each_attempt_has_room_for_as_many_candidates_as_the_first():
     node = LoneTree()
     for _ in range(3):
         request = start_repair(node)
-        for far_end in range(20, 21 + repair.MAX_CANDIDATES):
+        for far_end in range(20, 21 + discovery.MAX_CANDIDATES):
             reply(node, request, far_end)
         assert node.drops == {"many_replies": 1}
 
@@ -183,7 +185,7 @@ def test_an_orphan_that_has_met_a_higher_one_goes_on_while_it_finds_a_leader():
     join, _ = node.wait_for(wire.Join)
     node.refuse(join, "gone")
     node.run(2)
-    assert node.endings() == [("elected", 2, repair.REPLY_WINDOW + 2 * FIRST_WAIT)]
+    assert node.endings() == [("elected", 2, maodv.REPLY_WINDOW + 2 * FIRST_WAIT)]
 
 
 def test_a_candidate_without_a_leader_comes_last_and_does_not_shorten_the_wait():
@@ -194,10 +196,10 @@ def test_a_candidate_without_a_leader_comes_last_and_does_not_shorten_the_wait()
         node.run(0.1)
         reply(node, request, 3, depth=5)
         join, waited = node.wait_for(wire.Join)
-        assert (join.route, waited) == ((LOCAL, 3), repair.REPLY_WINDOW)
+        assert (join.route, waited) == ((LOCAL, 3), maodv.REPLY_WINDOW)
         node.refuse(join, "busy")
         join, waited = node.wait_for(wire.Join)
-        assert (join.route, waited) == ((LOCAL, 2), etx_repair.BUSY_BACKOFF)
+        assert (join.route, waited) == ((LOCAL, 2), BUSY_BACKOFF)
 
 
 def test_slow_joins_end_each_repair_at_its_deadline():
@@ -225,7 +227,7 @@ def test_a_repair_that_ends_from_outside_ignores_the_grant_of_its_join(ending):
         node.grant(join)
         node.run(2)
         assert node.drops == {"late": 1}
-        assert node.endings() == [("joined" if ending == "adopted" else "elected", 1, repair.REPLY_WINDOW)]
+        assert node.endings() == [("joined" if ending == "adopted" else "elected", 1, maodv.REPLY_WINDOW)]
         assert ("abandoned", request.reconfiguration_id) in node.listener
 
 
@@ -233,10 +235,10 @@ def test_a_new_neighbor_is_asked_only_while_the_orphan_has_no_candidate():
     node = LoneTree()
     for _ in range(2):
         request = start_repair(node)
-        node.tree.neighbor_up(Peer(9, 1))
+        node.parts.neighbor_up(Peer(9, 1))
         assert len(node.take(wire.Rreq)) == 1
         reply(node, request, 2)
-        node.tree.neighbor_up(Peer(9, 1))
+        node.parts.neighbor_up(Peer(9, 1))
         assert not node.take(wire.Rreq)
 
 
@@ -244,7 +246,7 @@ def test_each_request_is_answered_once_even_after_more_requests_than_the_node_re
     node = LoneTree()
     node.lead()
     node.lossy[9] = 1.5
-    for number in range(3 * repair.MAX_SEEN_REQUESTS):
+    for number in range(3 * discovery.MAX_SEEN_REQUESTS):
         for _ in range(2):
             node.overhear(9, request_of(9, number))
         assert node.take(wire.Rrep) == [(9, wire.Rrep(number, (9, LOCAL), 1, 0, (LOCAL,), False, 3))]
@@ -254,7 +256,7 @@ def test_each_request_is_answered_once_even_after_more_requests_than_the_node_re
 def test_a_descendant_forwards_the_first_replies_to_each_request_and_then_only_better_ones():
     node = LoneTree()
     node.attach()
-    for number in range(3 * repair.MAX_SEEN_REQUESTS):
+    for number in range(3 * discovery.MAX_SEEN_REQUESTS):
         for depth, cost in ((4, 1), (5, 1), (4, 1), (3, 2), (3, 1), (3, 1)):
             node.receive(2, wire.Rrep(number, (PARENT, LOCAL, 2), 2, depth, (2,), False, cost))
         forwarded = [(to, message.depth, message.cost) for to, message in node.take(wire.Rrep)]
@@ -278,7 +280,7 @@ def test_an_orphan_in_a_dense_cell_backs_off_after_each_unanswered_join(neighbor
     ("selection", "order"), [("etx", [20, 21, 22, 23, 24, 25]), ("nearest", [22, 21, 23, 20, 24, 25])]
 )
 def test_candidates_are_tried_in_the_order_of_the_parent_selection(selection, order, monkeypatch):
-    monkeypatch.setattr(repair, "JOINS_PER_ATTEMPT", 6)
+    monkeypatch.setattr(maodv, "JOINS_PER_ATTEMPT", 6)
     node = LoneTree(parent_selection=selection)
     request = start_repair(node)
     for route, depth, path, seeking in [
@@ -388,7 +390,8 @@ def test_a_poor_parent_link_is_given_up_for_a_much_better_one(etx, other_etx, co
     node.is_fading = lambda neighbor: "fading" in conditions
     node.relay.was_quiet = lambda: "loaded" not in conditions
     node.relay.is_busy = lambda: "busy" in conditions
-    assert node.tree.parents.has_better(PARENT) == switches
+    node.tree.repair.on_parent_check()
+    assert [lost["reason"] for lost in node.recorded("link_lost")] == ["lossy"] * switches
 
 
 def test_without_repair_an_orphan_becomes_a_leader_at_once():
@@ -448,5 +451,5 @@ def test_a_reply_names_the_repliers_depth_and_its_path_up_to_the_orphans_former_
 
 
 def test_a_candidate_is_as_deep_as_its_far_end_and_not_as_the_replier():
-    offered = repair.candidate_of(wire.Rrep(1, (LOCAL, CHILD, 20, 21, 22), 2, 6, (22, 23), False, 3))
-    assert offered == repair.Candidate((LOCAL, CHILD, 20), (20, 21, 22, 23), 8, False, 3)
+    offered = discovery.candidate_of(wire.Rrep(1, (LOCAL, CHILD, 20, 21, 22), 2, 6, (22, 23), False, 3))
+    assert offered == Candidate((LOCAL, CHILD, 20), (20, 21, 22, 23), 8, False, 3)
