@@ -213,7 +213,7 @@ def test_reconciler_variants_use_no_private_names_of_their_bases():
     assert not wrong
 
 
-@pytest.mark.parametrize("folder", ["node/repair", "docs/examples/own-parts"])
+@pytest.mark.parametrize("folder", ["node/repair", "node/handoff", "docs/examples/own-parts"])
 def test_repairs_and_handoffs_use_only_the_public_interface(folder):
     documented = set(re.findall(r"`(\w+)", (ROOT / "docs/reference/parts.md").read_text()))
     paths = [path for path in modules(folder) if path.name != "__init__.py"]

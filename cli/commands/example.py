@@ -29,7 +29,7 @@ def run(args: Arguments) -> int:
             ("Scenarios, for `run`", examples.scenarios()),
             ("Studies, for `sweep`", examples.studies()),
             ("Strategies, to edit as plug-ins", examples.strategies()),
-            ("Repairs, likewise", examples.repairs()),
+            ("Repairs and handoffs, likewise", examples.mechanisms()),
         ):
             print(f"{title}:")
             for name, path in files.items():
@@ -44,8 +44,7 @@ def run(args: Arguments) -> int:
     for path, written in copies.items():
         print(f"Wrote {path}" if written else f"Kept your edited {path}")
     file = shlex.quote(str(next(iter(copies))))
-    keys = dict.fromkeys(examples.strategies(), "strategy") | dict.fromkeys(examples.repairs(), "parent_selection")
-    if key := keys.get(name):
+    if key := examples.key_of(name):
         print(f"After editing: ROAMCAST_ROUTING_PLUGINS={file} roamcast run SCENARIO --set node.{key}=my_{name}")
     else:
         print(f"After editing: roamcast {'sweep' if name in examples.studies() else 'run'} {file}")

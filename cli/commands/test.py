@@ -75,6 +75,8 @@ COVERED_PACKAGES = (
     "node/recovery",
     "node/roaming",
     "node/routing",
+    "node/repair",
+    "node/handoff",
     "analysis/delivery",
 )
 

@@ -78,7 +78,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
 INHERITED = {"Client": [BaseClient], "BaseStrategy": [Part], "MeshStrategy": [MeshForwarding]}
 # Users get instances of these classes from Roamcast.
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
-NOT_CONSTRUCTED |= {"Search", "RouteRequest"}
+NOT_CONSTRUCTED |= {"Search", "RouteRequest", "Move"}
 WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
 PROPHET = "roamcast_prophet.py"
 MESSAGE_FAMILIES = {
@@ -436,6 +436,8 @@ GENERATORS = {
     "repair-classes": lambda: _api(
         "roamcast.node.repair", "Repair", "Search", "Candidate", "RouteRequest", "NeighborStatus"
     ),
+    "handoff-classes": lambda: _api("roamcast.node.handoff", "HandoffProtocol", "Move", "SessionStatus"),
+    "selection-classes": lambda: _api("roamcast.node.handoff", "BrokerSelection", "BrokerStatus"),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
     "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),
     "prophet-forwarding": lambda: _excerpt(PROPHET, "    def on_event", "    def encounter"),

@@ -13,10 +13,12 @@ from roamcast.node.broker.plugin_lint.snapshot import Snapshot
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment, Timer
+from roamcast.node.handoff import BrokerSelection, HandoffProtocol
 from roamcast.node.link.auth import signing
 from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
+from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.routing.constructor import signature, takes_context
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -39,6 +41,13 @@ class _Kind(NamedTuple):
     services: determinism.Services
 
 
+def _plain_kind(interface: type[Part], module: str) -> _Kind:
+    """Return a kind whose parts have their services before their `__init__` runs."""
+    constructor = "write `def __init__(self):`, and read settings from self.parameters"
+    services = determinism.Services(random="self.random", clock="self")
+    return _Kind(interface, f"{module}.{interface.__name__}", "on_start", constructor, services)
+
+
 _KINDS = {
     "strategy": _Kind(
         Strategy,
@@ -54,13 +63,9 @@ _KINDS = {
         "write `def __init__(self, ctx):`, and call super().__init__ in the constructor",
         determinism.Services(random="ctx.endpoint.env.random", clock="ctx.endpoint.env"),
     ),
-    "parent_selection": _Kind(
-        Repair,
-        "roamcast.node.repair.Repair",
-        "on_start",
-        "write `def __init__(self):`, and read settings from self.parameters",
-        determinism.Services(random="self.random", clock="self"),
-    ),
+    "parent_selection": _plain_kind(Repair, "roamcast.node.repair"),
+    "handoff_protocol": _plain_kind(HandoffProtocol, "roamcast.node.handoff"),
+    "broker_selection": _plain_kind(BrokerSelection, "roamcast.node.handoff"),
 }
 
 
@@ -78,8 +83,11 @@ def check(config: NodeConfig) -> None:
     mistakes = [mistake for key, plugin in plugins.items() for mistake in _mistakes(key, plugin)]
     if mistakes:
         raise PluginError("\n".join(map(str, mistakes)))
+    without_keys = replace(config, signatures=False, encryption=False)
     try:
-        Broker(0, 1, replace(config, signatures=False, encryption=False), _NullEnvironment()).start()
+        Broker(0, 1, without_keys, _NullEnvironment()).start()
+        if "broker_selection" in plugins:
+            Device(1, 1, without_keys, _NullEnvironment(), token=bytes(TOKEN_BYTES)).start()
     except PluginError:
         raise
     except Exception as error:  # a plug-in may raise anything

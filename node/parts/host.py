@@ -74,6 +74,11 @@ class PartHost(Component):
             messages += part._beacon_envelopes()
         return tuple(messages)
 
+    def overheard(self, sender: Peer, envelope: wire.StrategyControl) -> None:
+        """Handle a message at a roaming client, which ignores those that brokers send to each other."""
+        if envelope.kind in self._receivers:
+            self._received(sender.node, envelope)
+
     def _on_hop_message(self, sender: Peer, envelope: wire.StrategyControl) -> None:
         self._received(sender.node, envelope)
 

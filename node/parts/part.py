@@ -7,13 +7,12 @@ from dataclasses import dataclass
 from functools import lru_cache
 from random import Random
 from types import SimpleNamespace
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.base.interfaces import LocalNode, Neighborhood
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.link.unicast.one_hop import OneHopTransport
 from roamcast.node.parts import message_codec
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId, SendFailure
@@ -22,13 +21,23 @@ from roamcast.node.util.timers import PeriodicTimer
 MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
 
 
+class Transport(Protocol):
+    """Sends to radio neighbors; see link/unicast/one_hop.py."""
+
+    def broadcast(self, message: wire.Message) -> bool: ...
+    def broadcast_once(self, message: wire.Message) -> bool: ...
+    def send(
+        self, node: NodeId, message: wire.Message, retransmit: bool, on_failure: Callable[[SendFailure], None] | None
+    ) -> bool: ...
+
+
 @dataclass(kw_only=True)
 class NodeServices:
     """What a node shares among its parts."""
 
     endpoint: LocalNode
     neighbors: Neighborhood
-    transport: OneHopTransport | None = None  # in a world with a radio
+    transport: Transport | None = None  # in a world with a radio
     last_signal: Callable[[NodeId], float | None] = lambda node: None  # dBm
     position: tuple[float, float] | None = None  # m
 
@@ -222,7 +231,7 @@ class Part:
         if isinstance(self.counters, str) or not all(name.isidentifier() for name in self.counters):
             raise TypeError(f'counters: found {self.counters!r}; expected a list of names, such as ["copies_sent"]')
 
-    def __radio(self) -> OneHopTransport:
+    def __radio(self) -> Transport:
         assert self.__node.transport is not None, "a part's messages need a radio"
         return self.__node.transport
 

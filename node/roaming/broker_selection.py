@@ -1,7 +1,4 @@
-"""A device's choice of a broker, by the share of beacons received.
-
-cugola-murphy-picco-mobile-environment, section 4, leaves the choice to the client. Hysteresis prevents flapping:
-another broker must be better by `roam_margin` for `roam_dwell` seconds.
+"""What a device knows of the brokers in range, for its keepalive and its choice of a broker (node/handoff/).
 
 A broker is eligible after `hello_up` beacons, or for a moment after it has answered a solicitation (solicitation.py).
 """
@@ -10,7 +7,7 @@ import math
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import Radio
+from roamcast.node.base.interfaces import Neighborhood, Radio
 from roamcast.node.link.discovery.binding import Binding
 from roamcast.node.link.discovery.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer
@@ -28,21 +25,17 @@ ANSWER_LIFETIME = 0.25
 BEACON_MARGIN = 0.12
 
 
-class Rank(NamedTuple):
-    """A sort key, highest for the best broker. It favors one coming into range over one that is about to leave it."""
+class BrokerStatus(NamedTuple):
+    """What a roaming client knows of a broker. A quality is a share of beacons, reduced for a weak signal."""
 
-    is_present: bool
-    recent_quality: float
-    has_answered: bool
-    first_heard_at: float  # s
-    negative_id: int  # the lowest id wins a tie
-
-
-class Dwell(NamedTuple):
-    """The period for which some broker has been better than the current one."""
-
-    current: NodeId
-    since: float  # s
+    node: int
+    signal: float | None  # dBm, smoothed; needs "signal" in `uses`, and a radio that reports it
+    quality: float  # over its last 16 beacons, or all since it came into range
+    proven_quality: float  # likewise, but a history of fewer than 8 beacons is padded with losses
+    recent_quality: float  # over its last 4 beacons
+    is_present: bool  # its beacon is not overdue, or it has answered
+    has_answered: bool  # it has answered a client's call for brokers within the last 0.25 s
+    first_heard_at: float  # s; when it came into range
 
 
 class Candidate:
@@ -53,6 +46,7 @@ class Candidate:
         self.beacon_at = now
         self.signal_quality = 1.0
         self._signal: float | None = None  # dBm, smoothed
+        self.last_signal: float | None = None  # dBm
         self.slots = 0  # beacons sent since the first one received
         self.avoid_until = -math.inf
         self.backoff = MIN_BACKOFF
@@ -79,6 +73,7 @@ class Candidate:
 
     def add_signal(self, signal: int, weak_signal: float) -> None:
         """Update `signal_quality` with the signal (dBm) of a datagram. At `weak_signal`, the quality is a half."""
+        self.last_signal = signal
         if self._signal is None:
             self._signal = signal
         else:
@@ -86,12 +81,19 @@ class Candidate:
         quality = 0.5 + (self._signal - weak_signal) / SIGNAL_RANGE
         self.signal_quality = min(max(quality, 0.1), 1.0)
 
-    def rank(self, now: float) -> Rank:
+    def status(self, now: float) -> BrokerStatus:
         has_answered = self.has_answered(now)
-        is_present = has_answered or not self.is_suspected(now)
-        min_slots = RECENT_WINDOW - 1 if has_answered else 1
-        quality = self.quality(now, RECENT_WINDOW, min_slots)
-        return Rank(is_present, quality, has_answered, self.entry.first_heard_at, -self.peer.node)
+        min_recent_slots = RECENT_WINDOW - 1 if has_answered else 1
+        return BrokerStatus(
+            node=self.peer.node,
+            signal=self._signal,
+            quality=self.quality(now, WINDOW, 1),
+            proven_quality=self.quality(now),
+            recent_quality=self.quality(now, RECENT_WINDOW, min_recent_slots),
+            is_present=has_answered or not self.is_suspected(now),
+            has_answered=has_answered,
+            first_heard_at=self.entry.first_heard_at,
+        )
 
     def has_answered(self, now: float) -> bool:
         return now - self.answered_at < ANSWER_LIFETIME
@@ -119,16 +121,16 @@ def _count_received(history: int, window: int) -> int:
     return (history & mask).bit_count()
 
 
-class BrokerSelector:
+class BrokerSelector(Neighborhood):
     """Tracks the brokers in range of a device."""
 
     def __init__(self, endpoint: Radio) -> None:
+        super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
         self._config = endpoint.config
         self._candidates: dict[NodeId, Candidate] = {}
         self._binding = Binding(endpoint, lambda entry: entry.beacons != 0)
-        self._dwell: Dwell | None = None
 
     def accept(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a datagram. Return False if it is a replay, or has a stale or conflicting identity."""
@@ -212,32 +214,19 @@ class BrokerSelector:
             return None
         return candidate.peer
 
-    def best(self, exclude: NodeId | None = None) -> Peer | None:
-        """Return the broker that a detached device should try, if any."""
+    def eligible(self, exclude: NodeId | None = None) -> list[BrokerStatus]:
+        """Return the brokers that a device may try."""
         now = self._env.now()
-        eligible = self._eligible(now, exclude)
-        if not eligible:
-            return None
-        return max(eligible, key=lambda other: other.rank(now)).peer
+        return [candidate.status(now) for candidate in self._eligible(now, exclude)]
 
-    def better(self, than: NodeId) -> Peer | None:
-        """Return a broker that is worth moving to, or None to stay."""
-        now = self._env.now()
-        current = self._candidates.get(than)
-        # Without padding, or the device would soon leave a broker that it has chosen for its answer.
-        current_quality = 0.0 if current is None else current.quality(now, WINDOW, 1)
-        threshold = current_quality + self._config.roam_margin
-        better = [other for other in self._eligible(now, exclude=than) if other.quality(now) >= threshold]
-        if not better:
-            self._dwell = None
-            return None
-        if self._dwell is None or self._dwell.current != than:
-            self._dwell = Dwell(than, now)
-        if now - self._dwell.since < self._config.roam_dwell:
-            return None
-        self._dwell = None
-        best = max(better, key=lambda other: (other.quality(now), -other.peer.node))
-        return best.peer
+    def status_of(self, node: NodeId) -> BrokerStatus | None:
+        candidate = self._candidates.get(node)
+        return None if candidate is None else candidate.status(self._env.now())
+
+    def last_signal(self, node: NodeId) -> float | None:
+        """Return the signal (dBm) of the broker's latest datagram, if the radio reports it."""
+        candidate = self._candidates.get(node)
+        return None if candidate is None else candidate.last_signal
 
     def is_suspected(self, node: NodeId) -> bool:
         """Return whether the broker's beacon is overdue."""

@@ -65,7 +65,10 @@ class _Target(NamedTuple):
 
 
 class Keepalive:
-    """Probes a device's broker, and calls `on_timeout` once if it stops answering."""
+    """Probes a device's broker, and calls `on_timeout` once if it stops answering.
+
+    `on_suspected` gets the broker whenever the first try of a probe has gone unanswered.
+    """
 
     def __init__(
         self,
@@ -75,6 +78,7 @@ class Keepalive:
         load: ChannelLoad,
         on_timeout: Callable[[], object],
         digest: Callable[[], bytes],
+        on_suspected: Callable[[NodeId], None] = lambda broker: None,
     ) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -84,6 +88,7 @@ class Keepalive:
         self._load = load
         self._on_timeout = on_timeout
         self._digest = digest
+        self._on_suspected = on_suspected
         self._phase = Phase.IDLE
         self._target: _Target | None = None
         self._timer: Timer | None = None
@@ -168,9 +173,12 @@ class Keepalive:
         timeout = ACK_TIMEOUTS[stage] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
-        if self._tries == 2 and self._is_silent(broker.node) and not self._load.is_saturated():
+        is_suspected = self._tries == 2 and self._is_silent(broker.node)
+        if is_suspected and not self._load.is_saturated():
             self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
         self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
+        if is_suspected:
+            self._on_suspected(broker.node)
 
     def _move_if_silent(self) -> None:
         if self._phase is not Phase.PROBING or self._target is None:

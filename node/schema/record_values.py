@@ -201,7 +201,7 @@ FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tel
 
 
 # The family of a part's own messages, by the word before their names, as in `repair.Motion`. A strategy's have none.
-PURPOSES = {"repair": "tree", "reconcile": "reconcile"}
+PURPOSES = {"repair": "tree", "reconcile": "reconcile", "handoff": "handoff"}
 
 
 def message_families() -> dict[str, str]:

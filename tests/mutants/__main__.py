@@ -22,6 +22,8 @@ DEFAULT_PATHS = (
     "node/overlay/maodv",
     "node/reconcile",
     "node/roaming",
+    "node/repair",
+    "node/handoff",
     "node/client",
     "node/broker/broker.py",
     "node/broker/core.py",

@@ -7,6 +7,7 @@ from itertools import takewhile
 from pathlib import Path
 
 from roamcast.node import schema
+from roamcast.node.schema import config
 from roamcast.topologies.scenario.errors import ScenarioError, suggest
 from roamcast.topologies.scenario.keys import PATH_KEYS, flatten
 
@@ -28,9 +29,18 @@ def strategies() -> dict[str, Path]:
     return _node_modules("strategies/baselines")
 
 
-def repairs() -> dict[str, Path]:
-    """Return the files of the built-in repairs, whose copies run as plug-ins, by name."""
-    return _node_modules("repair")
+def mechanisms() -> dict[str, Path]:
+    """Return the files of the built-in repairs and handoffs, whose copies run as plug-ins, by name."""
+    return _node_modules("repair") | _node_modules("handoff")
+
+
+def key_of(name: str) -> str | None:
+    """Return the key of [node] that selects the copy of an example, or None if the example is no part."""
+    for key in config.builtin_keys().values():
+        modules = [choice.part.partition(":")[0] for choice in key.choices.values()]
+        if name in strategies() | mechanisms() and any(module.endswith(f".{name}") for module in modules):
+            return key.name
+    return None
 
 
 def _node_modules(folder: str) -> dict[str, Path]:
@@ -68,7 +78,7 @@ def copy(name: str, folder: Path) -> dict[Path, bool]:
         ScenarioError: The name is unknown, or `folder` has an edited copy of the example itself. Nothing was written.
         OSError: The folder is not writable.
     """
-    known = scenarios() | studies() | strategies() | repairs()
+    known = scenarios() | studies() | strategies() | mechanisms()
     if name not in known:
         raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
     copies = {folder / file: data for file, data in _contents(known[name]).items()}

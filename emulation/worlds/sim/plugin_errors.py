@@ -8,6 +8,7 @@ from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.sim.simulation import SimEnvironment, Simulation
 from roamcast.node.broker.broker import Broker
 from roamcast.node.broker.plugins import snapshots
+from roamcast.node.roaming.device import Device
 from roamcast.node.schema import config, plugins
 from roamcast.topologies import Scenario
 
@@ -70,8 +71,11 @@ def _failed_host(running: list[object], simulation: Simulation) -> int | None:
         return owner.host
     running_ids = set(map(id, running))
     for host, broker in enumerate(simulation.brokers):
+        parts: list[object] = []
+        if isinstance(broker, Broker | Device):
+            parts += broker.parts.parts
         if isinstance(broker, Broker):
-            parts = [broker.routing, broker.core.reconciler, *broker.parts.parts]
-            if not running_ids.isdisjoint(map(id, parts)):
-                return host
+            parts += broker.routing, broker.core.reconciler
+        if not running_ids.isdisjoint(map(id, parts)):
+            return host
     return None

@@ -8,6 +8,7 @@ from difflib import SequenceMatcher
 from typing import Any
 
 from roamcast.node.broker.plugin_lint.source import Function, Mistake, Source
+from roamcast.node.handoff import BrokerSelection, HandoffProtocol
 from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
@@ -16,9 +17,16 @@ from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.strategies.strategy import MeshStrategy
 
-_ABSTRACT = Strategy.publish, TreeStrategy.next_hops, MeshStrategy.on_event, Repair.on_parent_lost
+_ABSTRACT = (
+    Strategy.publish,
+    TreeStrategy.next_hops,
+    MeshStrategy.on_event,
+    Repair.on_parent_lost,
+    HandoffProtocol.on_client_arrived,
+    BrokerSelection.choose_broker,
+)
 _OTHER_STRATEGY_HOOKS = ("next_hops", "why_undeliverable")  # beside those that begin with "on_"
-_OTHER_HOOKS = (*_OTHER_STRATEGY_HOOKS, "should_rebroadcast", "should_forward_reply", "merge_cost")
+_OTHER_HOOKS = (*_OTHER_STRATEGY_HOOKS, "should_rebroadcast", "should_forward_reply", "merge_cost", "choose_broker")
 _RESERVED = "table", "links", "_seen", "_local", "_delivery", "_env"  # names that a strategy might reuse by accident
 _HOOK_PREFIX = re.compile(r"_*[oO]n(_|(?=[A-Z]))")
 # From this similarity of two names (0 to 1), one is taken for a misspelling of the other.

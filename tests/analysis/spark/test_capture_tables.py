@@ -10,7 +10,7 @@ from roamcast.analysis.captures import text
 from roamcast.analysis.captures.checks import check_captures
 from roamcast.analysis.captures.files import CaptureSet, list_captures
 from roamcast.analysis.captures.pcap import FILE_HEADER
-from roamcast.analysis.spark import pcap_source
+from roamcast.analysis.spark import capture_tables, pcap_source
 from roamcast.analysis.spark.capture_jobs import summarize
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import Phy
@@ -313,3 +313,19 @@ def test_the_report_states_its_assumptions(summaries):
     assert "Frames against records: not compared" in "".join(text.format_summary(summaries["run with a sniffer"], []))
     assert "a guess" in "".join(text.describe_rates(summaries["run over ethernet"]))
     assert not list(text.describe_rates(summaries["walk"]))
+
+
+def test_a_parts_own_message_counts_for_the_family_of_its_purpose(spark):
+    families = {
+        "STRATEGY_CONTROL:repair.Motion": "tree",
+        "STRATEGY_CONTROL:handoff.Notice": "handoff",
+        "STRATEGY_CONTROL:repair": "subscriptions",  # a strategy's class of that name
+        "RREQ": "tree",
+    }
+    messages = ", ".join(f"named_struct('type', '{name}', 'bytes', 10)" for name in families)
+    transmission = spark.sql(
+        f"SELECT 'a' AS run_id, array({messages}) AS messages, string(NULL) AS foreign_kind, int(NULL) AS witness, "
+        "1 AS attempts, 40 AS bytes, 90 AS frame_bytes, true AS wireless, "
+        "1e-3 AS airtime, 1e-3 AS first_attempt_airtime"
+    )
+    assert {row.type: row.family for row in capture_tables.airtime(transmission).collect()} == families

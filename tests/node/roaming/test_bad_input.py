@@ -9,6 +9,8 @@ from roamcast.node import schema, wire
 from roamcast.node.base import capacity
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
+from roamcast.node.parts.host import PartHost
+from roamcast.node.parts.part import NodeServices
 from roamcast.node.roaming import handoff, sessions
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import LIMITS
@@ -390,5 +392,6 @@ def test_broker_messages_from_a_device_are_dropped():
 def test_sessions_draw_no_random_numbers_without_devices():
     endpoint = SimpleNamespace(local=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = endpoint.env.random.getstate()
-    sessions.Sessions(endpoint, None, None, None, None, None, None, None)
+    parts = PartHost(NodeServices(endpoint=endpoint, neighbors=None))
+    sessions.Sessions(endpoint, None, None, None, None, None, None, None, parts)
     assert endpoint.env.random.getstate() == before

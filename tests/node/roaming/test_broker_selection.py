@@ -2,7 +2,8 @@
 
 import pytest
 
-from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF, Dwell
+from roamcast.node.handoff.beacons import Dwell
+from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF
 from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, world_with_device
 
 
@@ -62,12 +63,12 @@ def test_margin_and_dwell_time():
     for candidate in (here, other):
         candidate.slots = 16
         candidate.entry.beacons = 0xFFFF
-    beacons._dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
-    assert beacons.better(here.peer.node) is None, "no better"
+    device.selection.dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
+    assert not device.selection.should_leave(here.peer.node), "no better"
     here.entry.beacons = 0
-    assert beacons.better(here.peer.node) is None, "just now"
-    beacons._dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
-    assert beacons.better(here.peer.node) == other.peer
+    assert not device.selection.should_leave(here.peer.node), "just now"
+    device.selection.dwell = Dwell(here.peer.node, now - device.config.roam_dwell)
+    assert device.selection.should_leave(here.peer.node)
 
 
 def test_backoff_doubles_and_replays_are_rejected():

@@ -5,6 +5,9 @@ from itertools import count
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.handoff.beacons import BeaconSelection
+from roamcast.node.parts.host import PartHost
+from roamcast.node.parts.part import NodeServices
 from roamcast.node.roaming import broker_selection
 from roamcast.node.roaming.broker_selection import BrokerSelector
 from roamcast.node.types import Peer
@@ -17,6 +20,11 @@ class Listener(IdealChannels):
     def __init__(self, **config):
         super().__init__(**config)
         self.selector = BrokerSelector(self)
+        self.selection = PartHost(NodeServices(endpoint=self, neighbors=self.selector)).allocate(
+            BeaconSelection, "handoff"
+        )
+        self.selection._attach_device(None, self.selector)
+        self.selection.__init__()
         self._sequences = count(1)
 
     def hear(self, *beacons):
@@ -28,9 +36,9 @@ class Listener(IdealChannels):
                 assert self.selector.accept(Peer(broker, 1), sequence, b"")
                 self.selector.on_hello(Peer(broker, 1), wire.Hello(sequence, 500, (), 0, 0, 0, False, ()))
 
-    def best(self):
-        peer = self.selector.best()
-        return None if peer is None else peer.node
+    def best(self, exclude=None):
+        eligible = self.selector.eligible(exclude)
+        return self.selection.choose_broker(eligible) if eligible else None
 
 
 @pytest.mark.parametrize("hello_up", [2, 5])
@@ -45,23 +53,23 @@ def test_a_broker_proves_itself_anew_after_each_absence(hello_up):
         assert (device.best(), device.selector.incarnation(1)) == (None, None)
 
 
-@pytest.mark.parametrize(("margin", "better"), [(0.45, Peer(2, 1)), (0.55, None)])
+@pytest.mark.parametrize(("margin", "better"), [(0.45, True), (0.55, False)])
 def test_each_move_needs_the_margin_for_the_whole_dwell_time(margin, better):
     device = Listener(roam_margin=margin, roam_dwell=3.0)
     device.hear(*8 * ["23", "123"])
     for _ in range(2):
         for _ in range(3):
-            assert device.selector.better(1) is None
+            assert not device.selection.should_leave(1)
             device.hear("23", "123")
-        assert device.selector.better(1) == better
+        assert device.selection.should_leave(1) == better
 
 
 def test_the_dwell_time_starts_again_at_another_broker():
     device = Listener(roam_dwell=1.0)
     device.hear(*8 * ["2", "123"])
-    assert device.selector.better(1) is None
+    assert not device.selection.should_leave(1)
     device.hear("2", "123")
-    assert device.selector.better(3) is None
+    assert not device.selection.should_leave(3)
 
 
 @pytest.mark.parametrize(("weak_signal", "chosen"), [(-85, 1), (-70, 2)])
@@ -112,9 +120,9 @@ def test_an_answer_makes_a_broker_an_alternative_for_a_quarter_of_a_second():
         selector.on_available(Peer(2, 1))
         device.run(0.24)
         assert (selector.has_alternative(1), selector.has_alternative(2)) == (True, False)
-        assert selector.best(exclude=1) == Peer(2, 1)
+        assert device.best(exclude=1) == 2
         device.run(0.02)
-        assert (selector.has_alternative(1), selector.best(exclude=1)) == (False, None)
+        assert (selector.has_alternative(1), device.best(exclude=1)) == (False, None)
 
 
 def test_of_two_equal_brokers_the_one_that_has_answered_is_chosen():
@@ -127,16 +135,17 @@ def test_of_two_equal_brokers_the_one_that_has_answered_is_chosen():
 def test_a_device_moves_to_the_best_of_the_better_brokers():
     device = Listener(roam_margin=0.2, roam_dwell=0.0)
     device.hear(*4 * ["234", "1234", "34", "1234"])
-    assert device.selector.better(1) == Peer(3, 1)
+    assert device.selection.should_leave(1)
+    assert device.best(exclude=1) == 3
 
 
 def test_a_short_history_counts_against_a_newcomer_but_not_against_the_current_broker():
     device = Listener(hello_up=2, roam_margin=0.2, roam_dwell=0.0)
     device.hear(*8 * ["1", "13"], "12", "123")
-    assert device.selector.better(2) is None
-    assert device.selector.best(exclude=1) == Peer(2, 1)
+    assert not device.selection.should_leave(2)
+    assert device.best(exclude=1) == 2
     device.selector.back_off(1)
-    assert device.selector.better(3) is None
+    assert not device.selection.should_leave(3)
 
 
 def test_the_quality_is_the_share_of_beacons_times_that_of_the_smoothed_signal():

@@ -131,17 +131,17 @@ def test_each_move_to_a_better_broker_waits_for_the_whole_dwell_time():
     host.in_range = {1}
     host.accept(session=77)
     host.in_range = {1, 2}
-    selector = host.device._selector
-    selector.better, better = lambda than: None, selector.better  # the test asks instead of the device
+    selection = host.device.selection
+    selection.on_broker_check = lambda broker: None  # the test asks instead of the device
     for _ in range(2):
         for is_better, seconds in ((True, 1.5), (False, 0), (True, 1.5)):
             host.signals = {1: -95, 2: -40} if is_better else {1: -40, 2: -40}
             host.run(10)
-            assert better(1) is None
+            assert not selection.should_leave(1)
             host.run(seconds)
-            assert better(1) is None
+            assert not selection.should_leave(1)
         host.run(0.5)
-        assert better(1).node == 2
+        assert selection.should_leave(1)
 
 
 def test_each_unanswered_attach_is_repeated_with_backoff_and_then_given_up():

@@ -6,6 +6,8 @@ from types import SimpleNamespace
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
+from roamcast.node.parts.host import PartHost
+from roamcast.node.parts.part import NodeServices
 from roamcast.node.roaming.device import Device
 from roamcast.node.roaming.drain_sessions import SessionDrain
 from roamcast.node.roaming.sessions import Sessions
@@ -107,7 +109,8 @@ class LoneSessions(IdealChannels):
         self.tree_links = {neighbor: LinkId.between(BROKER, neighbor, 1) for neighbor in (1, 2)}
         self.two_way = dict.fromkeys(self.tree_links)
         self.subscribed = set()  # (hop, hash)
-        self.sessions = Sessions(self, self, self, self, self, None, None, self)
+        parts = PartHost(NodeServices(endpoint=self, neighbors=self))
+        self.sessions = Sessions(self, self, self, self, self, None, None, self, parts)
         self.drain = SessionDrain(self, self, self, None, self.synchronized_links, self.sessions, None)
         self._attach_sequences = count(1)
 
