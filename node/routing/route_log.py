@@ -13,8 +13,8 @@ MAX_ENTRIES = 256  # in one record, which keeps its line short
 
 def is_replayable(config: NodeConfig) -> bool:
     """Return whether each link's correct entries are simply the filters of all clients behind it."""
-    is_plain = config.strategy in ("adaptive", "subscription")
-    return is_plain and not config.location_tables and "advertised" not in config.features()
+    features = config.features()
+    return "tables" in features and not config.location_tables and "advertised" not in features
 
 
 class RouteLog:

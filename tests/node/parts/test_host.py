@@ -72,6 +72,16 @@ def test_a_run_keeps_one_copy_of_a_file_with_several_plugins_and_the_modules_tha
     assert copies == {"three.py": THREE_PARTS, "parts_helper/talk.py": HELPER}
 
 
+def test_a_strategy_with_tables_records_its_routes_whatever_its_name(file):
+    with loaded(file):
+        world = RadioWorld(2, **CHOSEN)
+    world.link(0, 1)
+    world.brokers[0].attach("app", lambda event: None)
+    world.brokers[0].subscribe("app", "x = 1")
+    world.run(3)
+    assert {record["node"] for record in world.of_kind("routes_changed")} == {0, 1}
+
+
 def test_the_hooks_of_a_reconciler_with_services_are_checked(file):
     wrong = file.with_name("wrong.py")
     wrong.write_text(THREE_PARTS.replace("Part): pass", "Part):\n    def on_neighbor_up(self): pass"))
