@@ -40,6 +40,7 @@ nav:
       - tutorials/pi-in-the-loop.md
       - tutorials/field-test.md
       - tutorials/churn.md
+      - tutorials/own-parts.md
       - tutorials/prophet.md
   - Guides:
       - Simulation:

@@ -51,6 +51,16 @@ MAP_WINDOW = (1400, 1300)  # pixels; the player draws its largest map in a windo
 MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
 FRAME_DURATION = 125  # ms, which gives the player's default speed
 
+# For each example with a study: the options of `plot`, the figure that it draws, and its name in the tutorials.
+EXAMPLE_FIGURES = {
+    "prophet": ("--x node.parameters.beta --metric ratio", "figure-ratio.svg", "prophet-ratio.svg"),
+    "own-parts": (
+        "--metric latency_p95 --metric repairs --metric roam_moves --metric bytes_tree",
+        "figure-panels.svg",
+        "own-parts.svg",
+    ),
+}
+
 
 def picture(report: Path, folder: Path) -> None:
     """Save a screenshot of a report's first screen, with a numbered frame around each of the ANNOTATED parts."""
@@ -102,29 +112,30 @@ def write_tutorial(name: str, folder: Path) -> None:
         shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))
 
 
-def prophet_figure(folder: Path) -> None:
-    """Save the figure of the PRoPHET tutorial. The plug-in is loaded from its file, so nothing is installed."""
-    example = pages.DOCS / "examples/prophet"
-    environment = ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": str(example / "roamcast_prophet.py")}
+def example_figure(name: str, folder: Path) -> None:
+    """Save the figure of a tutorial's study. Its plug-ins are loaded from their files, so nothing is installed."""
+    example = pages.DOCS / "examples" / name
+    plot_options, drawn, figure = EXAMPLE_FIGURES[name]
+    environment = ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": os.pathsep.join(map(str, sorted(example.glob("*.py"))))}
     sweep = ["sweep", str(example / "study.toml"), "--out", "study"]
-    plot = ["plot", "study", "--x", "node.parameters.beta", "--metric", "ratio"]
+    plot = ["plot", "study", *plot_options.split()]
     for arguments in (sweep, plot):
         subprocess.run([sys.executable, "-m", "roamcast.cli", *arguments], cwd=folder, env=environment, check=True)
-    shutil.copyfile(folder / "study/figure-ratio.svg", pages.DOCS / "tutorials/prophet-ratio.svg")
+    shutil.copyfile(folder / "study" / drawn, pages.DOCS / "tutorials" / figure)
 
 
 def main() -> None:
     os.environ["COLUMNS"] = "130"  # a wider table would not fit the page
     with tempfile.TemporaryDirectory() as temporary:  # Spark keeps the first tutorial's folder as its working directory
-        for name in sys.argv[1:] or (*pages.TUTORIALS, "prophet", "screenshot"):
+        for name in sys.argv[1:] or (*pages.TUTORIALS, *EXAMPLE_FIGURES, "screenshot"):
             folder = Path(temporary, name)
             folder.mkdir()
             if name == "screenshot":
                 here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
                 picture(folder / "run/report.html", folder)
                 animation(folder / "run/report.html", folder)
-            elif name == "prophet":
-                prophet_figure(folder)
+            elif name in EXAMPLE_FIGURES:
+                example_figure(name, folder)
             else:
                 write_tutorial(name, folder)
 

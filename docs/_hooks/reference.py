@@ -80,7 +80,9 @@ INHERITED = {"Client": [BaseClient], "BaseStrategy": [Part], "MeshStrategy": [Me
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 NOT_CONSTRUCTED |= {"Search", "RouteRequest", "Move"}
 WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
-PROPHET = "roamcast_prophet.py"
+PROPHET = "prophet/roamcast_prophet.py"
+LIFETIME = "own-parts/lifetime.py"
+MARGIN = "own-parts/margin.py"
 MESSAGE_FAMILIES = {
     "neighbors": "Nodes find their neighbors with periodic broadcasts, the *beacons*, and attach reports to them.",
     "links": "These messages carry others over the *channel*, the reliable connection between two tree neighbors.",
@@ -337,8 +339,8 @@ def _docstring(definition: ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
 
 
 def _excerpt(file: str, start: str = "", end: str = "") -> list[str]:
-    """Return a file of the PRoPHET example, from the text `start` up to `end`. Raises ValueError without them."""
-    text = (DOCS / "examples/prophet" / file).read_text(encoding="utf-8")
+    """Return a file of an example, from the text `start` up to `end`. Raises ValueError without them."""
+    text = (DOCS / "examples" / file).read_text(encoding="utf-8")
     code = text[text.index(start) : text.index(end) if end else None].rstrip()
     return [f"```{'python' if file.endswith('.py') else 'toml'}\n{code}\n```"]
 
@@ -443,8 +445,15 @@ GENERATORS = {
     "prophet-forwarding": lambda: _excerpt(PROPHET, "    def on_event", "    def encounter"),
     "prophet-equations": lambda: _excerpt(PROPHET, "    def encounter", "    def update"),
     "prophet-declaration": lambda: _excerpt(PROPHET, "PARAMETERS = "),
-    "prophet-pyproject": lambda: _excerpt("pyproject.toml"),
-    "prophet-study": lambda: _excerpt("study.toml"),
+    "prophet-pyproject": lambda: _excerpt("prophet/pyproject.toml"),
+    "prophet-study": lambda: _excerpt("prophet/study.toml"),
+    "lifetime-messages": lambda: _excerpt(LIFETIME, "import math", "    # ---- tell"),
+    "lifetime-beacons": lambda: _excerpt(LIFETIME, "    def on_position_changed", "    # ---- predict"),
+    "lifetime-prediction": lambda: _excerpt(LIFETIME, "    def motion_of", "    # ---- act"),
+    "lifetime-switch": lambda: _excerpt(LIFETIME, "    def on_parent_check"),
+    "margin-client": lambda: _excerpt(MARGIN, "from typing", "class Ahead"),
+    "margin-broker": lambda: _excerpt(MARGIN, "class Ahead"),
+    "own-parts-study": lambda: _excerpt("own-parts/study.toml"),
     "scenario": _scenario,
     "study-file": lambda: [_keys(study.StudyFile)],
     "study-stop": lambda: [_keys(study.Stop)],

@@ -77,7 +77,7 @@ class Lifetime(EtxRepair):
 
 
 PARAMETERS = {
-    "reach": {"default": 180.0, "unit": "m", "doc": "the radio's range"},
-    "lead": {"default": 2.0, "unit": "s", "doc": "how long before a break the node looks for another parent"},
+    "reach": {"default": 170.0, "unit": "m", "doc": "a little less than the radio's range"},
+    "lead": {"default": 4.0, "unit": "s", "doc": "how long before a break the node looks for another parent"},
 }
 PARTS = {"parent_selection": {"lifetime": {"part": Lifetime, "doc": "leaves a parent early", "parameters": PARAMETERS}}}

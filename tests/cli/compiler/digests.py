@@ -9,7 +9,7 @@ from pathlib import Path
 
 from tests.support.checkout import ROOT
 
-PLUGINS = Path(__file__).with_name("plugins.py"), ROOT / "docs/examples/prophet/roamcast_prophet.py"
+PLUGINS = Path(__file__).with_name("plugins.py"), *sorted(ROOT.glob("docs/examples/*/*.py"))
 SMALL = {
     "hosts.count": 7,
     "mobility.area": [330, 330],
@@ -32,6 +32,8 @@ VARIANTS = [
     {"hosts.1.node.selfish": True, "hosts.2.battery": 10},
     {"workload.catch_up": True, "workload.roam": [6]},
     {"node.secret": "emulated", "node.encryption": True, "node.signatures": True},
+    {"node.parent_selection": "lifetime"},
+    {"node.broker_selection": "margin", "node.handoff_protocol": "ahead", "workload.roam": [6]},
     {"node.time_scale": 2},
     {"node.retransmission": False},
     {"workload.payload": 5000, "radio.base_rate": 2e5, "radio.data_rate": 2e5},
