@@ -45,7 +45,7 @@ class EtxRepair(MaodvRepair):
     def on_parent_check(self) -> None:
         parent = self.parent
         if parent is not None and self.has_leader and not self.has_exchanges and self.has_better_than(parent):
-            self.drop_link(parent, "lossy")
+            self.drop_link(parent, lossy=True)
 
     def has_better_than(self, parent: int) -> bool:
         """Return whether the link is so lossy that a repair pays off. Congestion must not be the cause."""

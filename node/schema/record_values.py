@@ -92,6 +92,7 @@ LINK_LOST = {
     "left": "the peer reported that it closed the link",
     "overflow": "the channel queued more filter changes than the peer could accept in time",
     "lossy": "the link to the parent lost many beacons, and a much better neighbor was in range",
+    "dropped": "a plug-in's repair gave up the link",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
     "no_channel": "a forged message gave the link the channel of a device or of an exchange, which was then closed",
     "peer_repairing": "the peer is already looking for a replacement for this link",

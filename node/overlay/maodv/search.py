@@ -7,7 +7,7 @@ decision can close a cycle.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import NamedTuple, Protocol
 
@@ -45,7 +45,7 @@ class Search:
     """The time from the loss of a parent until the node has a new one, or is a leader.
 
     The node writes the records `repair_started` and `repair_ended`. A search also ends when another tree adopts this
-    node. The methods of an ended search do nothing.
+    node. The methods of an ended search do nothing. A repair may add attributes of its own.
 
     Attributes:
         old_path: This node and its ancestors before the loss.
@@ -103,7 +103,7 @@ class Search:
         if self.is_open:
             self._ctx.endpoint.broadcast(self._new_request(self.attempt, max_depth))
 
-    def send_request(self, neighbors: list[int]) -> None:
+    def send_request(self, neighbors: Iterable[int]) -> None:
         """Send a route request to these neighbors alone. It counts as attempt 0."""
         if self.is_open:
             request = self._new_request(0, MAX_DEPTH)

@@ -33,6 +33,7 @@ VARIANTS = [
     {"workload.catch_up": True, "workload.roam": [6]},
     {"node.secret": "emulated", "node.encryption": True, "node.signatures": True},
     {"node.parent_selection": "lifetime"},
+    {"node.parent_selection": "careless"},
     {"node.broker_selection": "margin", "node.handoff_protocol": "ahead", "workload.roam": [6]},
     {"node.time_scale": 2},
     {"node.retransmission": False},

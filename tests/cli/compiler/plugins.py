@@ -1,5 +1,6 @@
-"""A plug-in that extends compiled classes."""
+"""Plug-ins that extend compiled classes, or that compiled code calls."""
 
+from roamcast.node.repair.etx import EtxRepair
 from roamcast.node.strategies.strategy import SubscriptionStrategy
 
 
@@ -14,4 +15,26 @@ class Near(SubscriptionStrategy):
         return (links if event.hop_count < self.max_hops else []), clients
 
 
-PARTS = {"strategy": {"near": {"part": Near, "doc": "one hop", "supplies": ["announcements"], "needs": ["links"]}}}
+class Careless(EtxRepair):
+    """Its hooks return values, and it keeps an attribute in the search."""
+
+    def on_parent_check(self):
+        return self.depth
+
+    def on_parent_lost(self, search):
+        search.neighbors_at_start = self.neighbors
+        super().on_parent_lost(search)
+        return search
+
+    def should_rebroadcast(self, orphan, hops):
+        return self.children
+
+    def on_route_request(self, request):
+        request.reply()
+        return request
+
+
+PARTS = {
+    "parent_selection": {"careless": {"part": Careless, "doc": "as etx"}},
+    "strategy": {"near": {"part": Near, "doc": "one hop", "supplies": ["announcements"], "needs": ["links"]}},
+}
