@@ -2,9 +2,11 @@
 
 import difflib
 import math
+import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.definitions.registry import SAFETY
@@ -209,6 +211,15 @@ def read_warehouse(root: AnyPath) -> list[RunSummary]:
         else:
             others.append(run)
     return combine([*map(_with_repetition_keys, by_study.values()), others])
+
+
+def read_archived_run(path: AnyPath) -> list[RunSummary]:
+    """Return the stored results of a run directory that cannot be written, and so not analysed again; or else none."""
+    root = path / "tables"
+    if not isinstance(root, Path) or os.access(root, os.W_OK) or not is_warehouse(root):
+        return []
+    report = path / REPORT_FILE
+    return [replace(run, path=path, report=report if report.is_file() else None) for run in read_warehouse(root)]
 
 
 def combine(sources: Iterable[Sequence[RunSummary]]) -> list[RunSummary]:

@@ -4,6 +4,8 @@ import json
 import re
 import shlex
 import shutil
+import subprocess
+import sys
 import threading
 import tomllib
 from collections import Counter
@@ -30,6 +32,7 @@ from roamcast.migrations.tables import TABLES
 from roamcast.node.host import settings
 from tests.support import stored
 from tests.support.command import here
+from tests.support.machines.mounts import own_mounts
 
 ARCHIVES = stored.archives("run")
 RATIOS = ("expected", "delivered", "ratio", "bound", "ratio_to_bound", "local_ratio")
@@ -95,6 +98,19 @@ def test_opening_a_run_keeps_the_results_of_its_release(archive, tmp_path):
         [warning] = [item for item in result.diagnostics if item.code == "earlier-format"]
         assert "no value for airtime_share" in warning.message
         assert "results-v10/summary.json" in warning.hint
+
+
+@pytest.mark.extended
+def test_a_read_only_copy_opens_with_its_stored_results_and_a_warning(current, spark):
+    delivered = roamcast.load(current).metrics().delivered[0]
+    tables = run_tables(read(current))
+    marker = tables.marker()
+    tables.commit(**marker | {"inputs": marker["inputs"].partition("@")[0]})  # as 0.4.0 wrote it
+    program = "import roamcast, sys; r = roamcast.load(sys.argv[1]); print(r.metrics().delivered[0], *r.warnings)"
+    script = 'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && exec "$2" -c "$3" "$1"'
+    output = subprocess.check_output(own_mounts(script, current, sys.executable, program), text=True)
+    assert float(output.split()[0]) == delivered
+    assert "the code of the analysis has changed" in output
 
 
 def test_repairs_and_handoffs_have_their_messages(sample):
