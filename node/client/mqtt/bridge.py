@@ -30,7 +30,15 @@ from roamcast.node.client.mqtt import presence
 from roamcast.node.client.mqtt.clocks import RemoteClocks
 from roamcast.node.client.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
 from roamcast.node.client.mqtt.forwarder import AGE_ERROR, MAX_ATTEMPTS, RETRY_DELAY, TICK, Forwarder
-from roamcast.node.client.mqtt.gateways import GATEWAY_RECORDS, LISTEN_TIME, SILENCE, STARTING, Claim, Gateways
+from roamcast.node.client.mqtt.gateways import (
+    GATEWAY_RECORDS,
+    ISOLATED,
+    LISTEN_TIME,
+    SILENCE,
+    STARTING,
+    Claim,
+    Gateways,
+)
 from roamcast.node.client.mqtt.message import (
     BEST_EFFORT_LIFETIME,
     PATTERN,
@@ -401,7 +409,9 @@ class Bridge:
         now = trio.current_time()
         if now > self._status_at + STATUS_LIFETIME:
             return 0
-        return 1 + self._has_neighbors + self.gateways.count_hosts(self._presence.reachable(now))
+        if not self._has_neighbors:
+            return ISOLATED
+        return ISOLATED + 1 + self.gateways.count_hosts(self._presence.reachable(now))
 
     async def _listen(self, seconds: float, claim: bytes | None = None) -> list[Claim]:
         """Return the claims of other gateways. Raises DaemonError for another bridge that this one cannot replace."""

@@ -131,7 +131,7 @@ class Forwarder:
         elif report.dropped is None:
             self.pacer.on_connected(report.queued)
         else:
-            self.pacer.on_report(report.queued, now)
+            self.pacer.on_report(report.queued, now, report.dropped)
             # If the broker drops the notice too, its next report repeats it.
             if report.dropped > 0 and now < self.pacer.sent_at + NOTICE_TIME:
                 self._warn("the MQTT broker drops messages for a slow or absent client; raise its max_queued_messages")

@@ -21,6 +21,7 @@ LISTEN_TIME = 0.6  # s in which a starting bridge would hear the active one
 SILENCE = 3.0  # s without a claim, after which a standby takes over
 # A standby also takes over if it reaches more of the mesh for this many seconds, which exceed a heartbeat's interval.
 PREEMPTION_TIME = 15.0
+ISOLATED = 1  # the reach of a bridge whose node has no neighbor
 STARTING = -1  # the reach of a bridge that is not yet active
 
 
@@ -107,7 +108,9 @@ class Gateways:
             return True
         latest = claims[-1]
         self._better_since = min(self._better_since, now) if reach > latest.reach != STARTING else math.inf
-        if now - self._better_since >= PREEMPTION_TIME:
+        # An isolated gateway goes on taking messages from the broker, which then wait in its log.
+        patience = 0.0 if latest.reach == ISOLATED else PREEMPTION_TIME
+        if now - self._better_since >= patience:
             self._preempted = latest.node
         return self._preempted is not None
 

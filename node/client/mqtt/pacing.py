@@ -26,6 +26,8 @@ class Pacer:
         self._sent = 0  # since the latest report
         self._queued = 0  # at that report
         self._abandoned = 0  # of those, the messages for absent subscribers
+        self._absent_share = 0.0  # of new messages, the share that also waits for absent subscribers
+        self._inflow = (0, 0)  # the messages that were queued before the latest pause, and those sent since
         self._rate = 0.0  # messages per second
         self._interval = 0.0  # between the last two reports
         self._moved_at = now  # the latest report that showed short or shrinking queues
@@ -39,16 +41,22 @@ class Pacer:
         self._queued = max(self._queued, queued)
         self._rate = 0.0
 
-    def on_report(self, queued: int, now: float) -> None:
-        """Note how many messages wait in the broker's queues."""
+    def on_report(self, queued: int, now: float, dropped: int = 0) -> None:
+        """Note how many messages wait in the broker's queues, and how many it has dropped since the last report."""
+        was_paused = self._is_paused()
+        abandoned_before = self._abandoned
+        self._follow_absent(queued, dropped)
         self._interval = max(now - self.reported_at, 1.0)  # the first one can follow the start at once
-        rate = max(self._queued + self._sent - queued, 0) / self._interval
-        ran_dry = self._is_paused() and queued <= self._abandoned  # then `rate` is less than the subscribers can take
+        taken = self._queued + self._sent - queued + max(self._abandoned - abandoned_before, 0)
+        rate = max(taken, 0) / self._interval
+        ran_dry = was_paused and queued <= self._abandoned  # then `rate` is less than the subscribers can take
         self._rate = max(rate, self._rate) if ran_dry else rate
-        if queued < self._queued or not self._is_paused():
+        if queued < self._queued or not was_paused:
             self._moved_at = now
+        if not was_paused:
+            self._inflow = self._queued, self._sent
         if now - self._moved_at >= STALL_TIME:
-            self._abandoned = queued
+            self._abandon(queued)
         self._abandoned = min(self._abandoned, queued)
         self._queued = queued
         self._sent = 0
@@ -60,6 +68,19 @@ class Pacer:
             return 0.0
         drained = self._rate * min(now - self.reported_at, self._interval)
         return WINDOW - (self._queued - self._abandoned) - self._sent + drained
+
+    def _abandon(self, queued: int) -> None:
+        """Leave the stalled queues to absent subscribers, and expect them to grow as they did before the pause."""
+        before, sent = self._inflow
+        self._absent_share = min(max(queued - before, 0) / sent, 1.0) if sent else 0.0
+        self._abandoned = queued
+
+    def _follow_absent(self, queued: int, dropped: int) -> None:
+        """Add the expected growth of the absent subscribers' queues. One that is full drops messages instead."""
+        if self._sent:
+            room_for = max(queued - self._abandoned + dropped, 0)  # less if a subscriber has returned
+            self._absent_share = min(self._absent_share, room_for / self._sent)
+        self._abandoned += max(round(self._absent_share * self._sent) - dropped, 0)
 
     def _is_paused(self) -> bool:
         """Only a pause tells long queues that drain from those that do not."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.client.mqtt.gateways import PREEMPTION_TIME, STARTING, Claim, Gateways
+from roamcast.node.client.mqtt.gateways import ISOLATED, PREEMPTION_TIME, STARTING, Claim, Gateways
 
 
 @pytest.mark.parametrize(
@@ -22,6 +22,15 @@ def test_a_standby_preempts_only_after_it_has_reached_more_without_a_break():
         assert standby.takes_over([active], 3, start + 100 + PREEMPTION_TIME)
         assert standby.must_yield([active, Claim(rival, 0, STARTING, 0)]) == (rival < 5)
         assert standby.must_yield([active])
+
+
+def test_an_isolated_gateway_is_replaced_at_once_but_not_by_another_isolated_one():
+    standby = Gateways(5, "server")
+    active = Claim(1, 0, ISOLATED, 0)
+    for now in (1e6, 2e6):
+        assert not standby.takes_over([active], ISOLATED, now)
+        assert standby.takes_over([active], ISOLATED + 1, now + 3)
+        assert not standby.must_yield([active])
 
 
 def test_gateways_share_their_addresses_and_each_new_cursor_once():

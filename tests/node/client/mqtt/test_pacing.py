@@ -50,6 +50,28 @@ def test_the_queue_of_an_absent_subscriber_holds_a_backlog_up_only_once(abandone
     assert longest < 1000
 
 
+@pytest.mark.parametrize(("limit", "rate", "seconds"), [(1000, 50, 250), (1000, 1000, 130), (10**6, 1000, 130)])
+def test_an_absent_subscriber_to_the_same_topics_holds_a_backlog_up_only_once(limit, rate, seconds):
+    """Mosquitto stores a message once, so the present subscriber's queue shows only when the other one is full."""
+    pacer = Pacer(1e6 - 10)
+    sent = taken = reported_drops = longest = tenths = 0
+    while taken < 8000:
+        now = 1e6 + tenths / 10
+        if tenths % 100 == 0:
+            drops = max(sent - limit, 0)
+            stored = min(sent, limit) + min(sent - taken, drops)
+            pacer.on_report(stored, now, drops - reported_drops)
+            reported_drops = drops
+        while sent < 8000 and pacer.room(now) >= 1:
+            pacer.on_sent(now)
+            sent += 1
+        longest = max(longest, sent - taken)
+        taken = min(taken + rate // 10, sent)
+        tenths += 1
+        assert tenths <= 10 * seconds
+    assert longest <= 1000
+
+
 async def publish(site, numbers):
     program = NodeClient(site)
     for number in numbers:
