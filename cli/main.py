@@ -58,7 +58,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return FAILED
     except ModuleNotFoundError as error:  # a node-only install
         if IS_DEVICE_PACKAGE:
-            print_error(f"roamcast: this needs {error.name}, which a device lacks; use the full Roamcast of a laptop")
+            print_error("roamcast: this is not part of the package for devices; use the full Roamcast of a laptop")
             return USAGE_ERROR
         if error.name is None or error.name.partition(".")[0] == "roamcast":
             raise
