@@ -19,6 +19,7 @@ SCALARS = [None, True, 0, -1, 3, 0.5, 1e308, 2**64, 10**400, math.nan, math.inf,
 ODD_VALUES = [*SCALARS, [], {}, *([value] * count for value in SCALARS for count in (2, 4)), [[1]], {"bytes": 1}]
 ODD_VALUES += [{"bytes": "YQ=="}, {"": {"": 1}}, [0, 0, 1, 1]]
 VALID = {"filter": "a = 1", "attributes": {"a": 1}, "within": 0, "x": 0, "y": 0, "name": "a", "cursor": "", "credit": 1}
+VALID |= {"number": 1, "start": 2.0, "end": 1.0}
 
 
 def odd_requests() -> Iterator[dict]:

@@ -89,7 +89,7 @@ def test_filters_are_announced_with_the_first_beacon_after_each_interval(strateg
     times = []
     for _ in range(16):
         node.run(1)
-        times += [node.time for _ in node.strategy.beacon_messages()]
+        times += [node.time for _ in node.broker.parts.beacon_messages()]
     assert times == [1, 8, 15]
 
 
