@@ -14,6 +14,7 @@ from roamcast.node.util import compact_json
 PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
 BEFORE_BOOT = -1e9  # Seconds of uptime: the start of a subscription that an earlier boot has made.
+_UPTIMES = (-1e12, 1e12)  # s
 MAX_PAYLOAD = 1 << 18  # bytes, as in schema/messages.toml, which a client need not take the time to parse
 MAX_LINE_BYTES = 1 << 21  # fits the largest event, with base64 and escapes
 
@@ -83,8 +84,8 @@ _REQUESTS = {
     "claim": _keys(
         _FILTER,
         Key("number", "int", range=(1, 1 << 31), required=True),
-        Key("start", "float", unit="s", required=True),
-        Key("end", "float", unit="s", required=True),
+        Key("start", "float", unit="s", range=_UPTIMES, required=True),
+        Key("end", "float", unit="s", range=_UPTIMES, required=True),
     ),
     "grant": _keys(Key("credit", "int", unit="bytes", range=(1, 1 << 24), required=True)),
 }
