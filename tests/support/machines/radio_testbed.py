@@ -96,6 +96,7 @@ class RadioBed(testbed.Bed):
             **{f"local/lib/systemd/system/{unit}": (units / unit).read_text() for unit in UNITS},
             "etc/systemd/system/multi-user.target": f"Wants={' '.join(UNITS)}\n",
             "etc/passwd": "messagebus:x:110:65534::/:/bin/false\n",
+            "etc/group": "messagebus:x:110:\n",
             "etc/NetworkManager/NetworkManager.conf": "[keyfile]\nunmanaged-devices=interface-name:eth0\n",
         }
         if device.number in self._cabled:
