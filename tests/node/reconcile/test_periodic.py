@@ -13,6 +13,17 @@ from tests.node.support.reconcile.lone_broker import LoneBroker
 WANTED = parse("x = 1")
 
 
+class Ending(Periodic):
+    """Stops repeating itself, because a history runs until no timer is left."""
+
+    rounds = 20
+
+    def _schedule_repetition(self, link):
+        self.rounds -= 1
+        if self.rounds > 0:
+            super()._schedule_repetition(link)
+
+
 def knows_the_subscriber(world, node):
     return bool(world.brokers[node].routing.table.hops_of(WANTED.hash))
 
@@ -51,7 +62,7 @@ def test_new_and_lost_links_wait_for_the_refresh(reconcile, least, most):
 def test_random_histories_are_safe_and_end_with_the_right_tables(forwarding):
     for seed in range(5):
         history = histories.drawn(random.Random(f"periodic {forwarding} {seed}"))
-        histories.run(history, Periodic, forwarding, events=False, refresh=1.0)
+        histories.run(history, Ending, forwarding, events=False, refresh=1.0)
 
 
 def test_a_change_takes_effect_at_the_next_multiple_of_the_interval_since_the_start():
@@ -66,3 +77,17 @@ def test_a_change_takes_effect_at_the_next_multiple_of_the_interval_since_the_st
         assert broker.take() == [(2, name)]
         broker.wait(3.99)
         broker.lose(subscriber)
+
+
+def test_each_refresh_repeats_the_subscriptions_on_the_links_that_have_some():
+    broker = LoneBroker(Periodic, refresh=2.0)
+    broker.add_link(1, WANTED)
+    broker.add_link(2)
+    third = broker.add_link(3)
+    broker.wait(2.5)
+    assert broker.take() == [(2, "Sub"), (3, "Sub")]
+    broker.wait(6)
+    assert broker.take() == [(2, "Snapshot"), (3, "Snapshot")] * 3
+    broker.lose(third)
+    broker.wait(2)
+    assert broker.take() == [(2, "Snapshot")]
