@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from roamcast.node.link.auth.keys import Keyring
+    from roamcast.node.core.link.auth.keys import Keyring
 
 
 def add_keys_argument(parser: argparse.ArgumentParser) -> None:
@@ -33,8 +33,8 @@ def load_secrets(path: Path | None) -> tuple[bytes, ...]:
 def load_keys(path: Path) -> Keyring:
     """Return the keys of a key file, or the key of a file's `node.secret`. Raises KeyFileError."""
     from roamcast import toml_file
+    from roamcast.node.core.link.auth.keys import Keyring
     from roamcast.node.host.keys import keyfile
-    from roamcast.node.link.auth.keys import Keyring
 
     try:
         return keyfile.read(path)

@@ -6,9 +6,9 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.endpoint import Decode
+from roamcast.node.core.roaming.device import Device
 from roamcast.node.environment import Environment
-from roamcast.node.link.endpoint import Decode
-from roamcast.node.roaming.device import Device
 
 
 def device_key(seed: int, host: int) -> bytes:

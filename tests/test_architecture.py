@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node.routing.strategy import Strategy
+from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.schema import generate
 from roamcast.node.strategies import strategy
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
@@ -113,7 +113,7 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
             allowed |= {"mypy_extensions"}  # only for type checkers
         if relative(path) == "node/client/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
-        if relative(path) in ("node/link/auth/signing.py", "node/schema/encryption.py"):
+        if relative(path) in ("node/core/link/auth/signing.py", "node/schema/encryption.py"):
             allowed |= {"cryptography"}  # an optional extra
         for line, name in imports(parsed(path)):
             if name.partition(".")[0] not in allowed:
@@ -232,7 +232,7 @@ def test_repairs_and_handoffs_use_only_the_public_interface(folder):
 
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     files = [f"strategies/mesh/{name}.py" for name in ("base", "forwarding", "subscribers")]
-    files += ["routing/services.py", "routing/strategy.py", "parts/part.py"]
+    files += ["core/routing/services.py", "core/routing/strategy.py", "core/parts/part.py"]
     bases = [found for file in files for found in classes(ROOT / "node" / file)]
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)

@@ -64,7 +64,7 @@ def test_half_of_a_sample_are_deleted_assignments_while_there_are_enough(tmp_pat
     assert sum("pass" in source for source in sources) == deleted
 
 
-@pytest.mark.parametrize("folder", ["node/overlay/maodv", "node/reconcile", "node/roaming", "node/client"])
+@pytest.mark.parametrize("folder", ["node/core/overlay/maodv", "node/reconcile", "node/core/roaming", "node/client"])
 def test_the_main_mechanisms_are_sampled_by_default_and_get_all_tests_of_their_folders(monkeypatch, folder):
     monkeypatch.chdir(ROOT)
     tests = set(Path("tests", folder).glob("test_*.py"))
@@ -75,14 +75,14 @@ def test_the_main_mechanisms_are_sampled_by_default_and_get_all_tests_of_their_f
 
 def test_a_sample_depends_only_on_the_seed():
     first, again, other = (
-        [one.diff() for one in sample([ROOT / "node/link/airtime.py"], 5, seed)] for seed in (1, 1, 2)
+        [one.diff() for one in sample([ROOT / "node/core/link/airtime.py"], 5, seed)] for seed in (1, 1, 2)
     )
     assert first == again != other
 
 
 def test_a_modules_own_tests_run_first_and_extra_ones_last(monkeypatch):
     monkeypatch.chdir(ROOT)
-    tests = [file.name for file in select_tests(Path("node/link/unicast/relay.py"), [Path("tests/test_api.py")])]
+    tests = [file.name for file in select_tests(Path("node/core/link/unicast/relay.py"), [Path("tests/test_api.py")])]
     assert (tests[0], tests[-1]) == ("test_relay.py", "test_api.py")
 
 

@@ -68,13 +68,13 @@ REGRESSION_CHECK = (sys.executable, "-m", "tests.baseline")
 # on request, over the default tier's tests of these packages.
 COVERED_PACKAGES = (
     "node/strategies/adaptive",
-    "node/link",
+    "node/core/link",
     "node/strategies/mesh",
-    "node/overlay",
+    "node/core/overlay",
     "node/reconcile",
-    "node/recovery",
-    "node/roaming",
-    "node/routing",
+    "node/layers",
+    "node/core/roaming",
+    "node/core/routing",
     "node/repair",
     "node/handoff",
     "analysis/delivery",

@@ -26,7 +26,7 @@ from roamcast.emulation.realtime.fidelity import LAST_HEARTBEAT, THAWED, truncat
 from roamcast.emulation.realtime.ipc import Channel, close_all_but
 from roamcast.emulation.realtime.node import COUNTER_INTERVAL
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.node.broker import planned_stop
+from roamcast.node.layers.planned_stop import steps as planned_stop
 
 REPLY_TIMEOUT = 60.0  # s for any answer before the run
 MAX_REPORTED = 20  # disturbances

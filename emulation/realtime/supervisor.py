@@ -36,7 +36,7 @@ from roamcast.emulation.realtime.medium import process as medium_process
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reap, wait_for
 from roamcast.emulation.root_outages import RootOutages
-from roamcast.node.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.keys import Keyring
 
 LEAD = 0.05, 0.002  # s between the announcement and the start: fixed, and per host
 REPORT_TIMEOUT = 60.0  # s

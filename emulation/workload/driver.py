@@ -14,7 +14,7 @@ from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.filters import Filter, parse
-from roamcast.node.recovery.durable.subscriber import Update
+from roamcast.node.layers.durable.subscriber import Update
 from roamcast.node.types import EventId
 from roamcast.node.wire.codec import AnyEvent
 from roamcast.node.wire.options import NO_OPTIONS

@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.filters import parse, why_unsatisfiable
 from roamcast.node.filters.location.attributes import X, Y, destination_of
 from roamcast.node.filters.location.geometry import Rectangle
-from roamcast.node.link.auth.signatures import SIGNATURE_BYTES
+from roamcast.node.layers.signatures import SIGNATURE_BYTES
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.strategies.mesh.flooding import rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket

@@ -8,12 +8,12 @@ from operator import itemgetter
 from roamcast.emulation.workload import advertisements, plan, strategy_support
 from roamcast.errors import RoamcastError
 from roamcast.node import wire
-from roamcast.node.base.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.capacity import CLIENT_ADVERTISEMENTS
+from roamcast.node.core.routing import hop_limit
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
 from roamcast.node.filters.location.attributes import MAX_HOPS, X, Y, destination_attributes, restrict
-from roamcast.node.routing import hop_limit
 from roamcast.node.wire.options import EventOptions
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.errors import one_line

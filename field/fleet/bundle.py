@@ -16,10 +16,10 @@ from roamcast.field.fleet.management.collection import poll_interval
 from roamcast.field.fleet.management.command import Setup
 from roamcast.migrations.fleet import FORMAT
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.auth import signing
+from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.host import settings
 from roamcast.node.host.keys import keyfile, roster
-from roamcast.node.link.auth import signing
-from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.schema.config import preset_defaults
 
 # Raspberry Pi OS keeps the journal in memory, and journald's own default syncs only every five minutes.

@@ -26,7 +26,7 @@ class Traffic(NamedTuple):
     t: float
     sent: int  # datagrams
     received: int  # datagrams
-    copies: int  # unicasts that were also broadcast (node/link/fallback.py)
+    copies: int  # unicasts that were also broadcast (node/core/link/fallback.py)
     acknowledgements: int  # sent and received
 
 

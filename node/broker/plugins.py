@@ -12,17 +12,17 @@ from roamcast.node.broker.plugin_lint.scope import reachable_scopes
 from roamcast.node.broker.plugin_lint.snapshot import Snapshot
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
+from roamcast.node.core.link.auth import signing
+from roamcast.node.core.parts.part import Part
+from roamcast.node.core.roaming.device import TOKEN_BYTES, Device
+from roamcast.node.core.routing.constructor import signature, takes_context
+from roamcast.node.core.routing.strategy import Strategy
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.tree_strategy import TreeStrategy
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
-from roamcast.node.link.auth import signing
-from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
-from roamcast.node.roaming.device import TOKEN_BYTES, Device
-from roamcast.node.routing.constructor import signature, takes_context
-from roamcast.node.routing.strategy import Strategy
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError, describe_error

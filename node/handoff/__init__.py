@@ -6,9 +6,9 @@ beacons  the choice of a broker by its beacons, on the client
 They use only the names below, so a copy of either runs as a plug-in.
 """
 
+from roamcast.node.core.roaming.broker_selection import BrokerStatus
+from roamcast.node.core.roaming.handoff_part import HandoffProtocol, Move, SessionStatus
+from roamcast.node.core.roaming.selection_part import BrokerSelection
 from roamcast.node.filters import Filter
-from roamcast.node.roaming.broker_selection import BrokerStatus
-from roamcast.node.roaming.handoff_part import HandoffProtocol, Move, SessionStatus
-from roamcast.node.roaming.selection_part import BrokerSelection
 
 __all__ = ["BrokerSelection", "BrokerStatus", "Filter", "HandoffProtocol", "Move", "SessionStatus"]

@@ -11,11 +11,11 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from roamcast.migrations import node_log
-from roamcast.node.base import stored_event
+from roamcast.node.core.base import stored_event
 from roamcast.node.filters import FilterError, check_attributes
 from roamcast.node.host.boot import uptime
 from roamcast.node.host.sqlite_storage import connect, continue_clock, create_tables, write_row
-from roamcast.node.recovery.durable.log import SEQUENCE_BITS, STUB_PREFIX
+from roamcast.node.layers.durable.log import SEQUENCE_BITS, STUB_PREFIX
 from roamcast.node.storage import CARRIED, EPOCHS, EXPIRY, HEADER, LOG, TRUNCATION, Row
 from roamcast.node.types import NodeId
 from roamcast.node.wire.options import FORMER_NODE

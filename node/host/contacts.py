@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.discovery.hello import SEQUENCE_MODULUS
+from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN
+from roamcast.node.core.link.discovery.neighbors import MAX_NEIGHBORS, Neighbors
 from roamcast.node.environment import Environment
-from roamcast.node.link.discovery.hello import SEQUENCE_MODULUS
-from roamcast.node.link.discovery.neighbor import JITTER_MARGIN
-from roamcast.node.link.discovery.neighbors import MAX_NEIGHBORS, Neighbors
 from roamcast.node.types import NodeId
 
 if TYPE_CHECKING:

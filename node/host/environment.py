@@ -9,6 +9,7 @@ from typing import Any
 
 import trio
 
+from roamcast.node.core.link.endpoint import COUNTER_LIMIT
 from roamcast.node.environment import Environment
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import uptime
@@ -18,7 +19,6 @@ from roamcast.node.host.network.udp import Receiver, UdpTransport
 from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.settings import Settings
-from roamcast.node.link.endpoint import COUNTER_LIMIT
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import Address, Epoch, NodeId
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket

@@ -17,11 +17,11 @@ from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.filters.location.geometry import coordinates
 from roamcast.node.host import gpsd
 from roamcast.node.host.network import wifi_setup
-from roamcast.node.link.auth.keys import Keyring
-from roamcast.node.link.auth.signing import SigningKeys
 from roamcast.node.schema import seeds
 from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.schema.ieee80211 import default_rates

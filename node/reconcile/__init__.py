@@ -22,11 +22,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from roamcast.node.base.component import Component
-from roamcast.node.base.interfaces import Channels, LocalNode, SourceRouting
+from roamcast.node.core.base.component import Component
+from roamcast.node.core.base.interfaces import Channels, LocalNode, SourceRouting
+from roamcast.node.core.routing.overrides import AllFilters
+from roamcast.node.core.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.filters import Filter
-from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
 type Path = tuple[NodeId, ...]  # near old end, ..., near new end, far new end, ..., far old end
@@ -54,7 +54,7 @@ class LinkRouting(Protocol):
 
 
 class Routing(LinkRouting, Protocol):
-    """Further operations that subscription forwarding offers reconcilers; see node/routing/subscription.py."""
+    """Further operations that subscription forwarding offers reconcilers; see node/core/routing/subscription.py."""
 
     reconfiguring: bool
 

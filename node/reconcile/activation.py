@@ -14,12 +14,12 @@ from itertools import chain
 from typing import NamedTuple
 
 from roamcast.node import reconcile, wire
-from roamcast.node.base.component import RoutedHandlers
+from roamcast.node.core.base.component import RoutedHandlers
+from roamcast.node.core.routing.overrides import ALL_FILTERS, AllFilters
+from roamcast.node.core.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
-from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 

@@ -11,7 +11,7 @@ Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.2; `notified` li
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.base.component import LinkHandlers
+from roamcast.node.core.base.component import LinkHandlers
 from roamcast.node.reconcile import Context, Path, Replacement, Routing, head_end_index
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import SeenSet

@@ -14,11 +14,11 @@ The timers should satisfy inequality (1): T_u + t_prop < T_s + t_rep.
 """
 
 from roamcast.node import reconcile
+from roamcast.node.core.routing.overrides import REMOTE_FILTERS
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Reconciler, Replacement, Routing
 from roamcast.node.reconcile.activation import NewEnd, OldEnd
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
-from roamcast.node.routing.overrides import REMOTE_FILTERS
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 

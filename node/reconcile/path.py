@@ -24,6 +24,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from roamcast.node import schema, wire
+from roamcast.node.core.routing.table import FilterHash
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import (
@@ -40,7 +41,6 @@ from roamcast.node.reconcile.activation import NewEnd, OldEnd
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.reconcile.reservation import PathState, Reservation
-from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict
 

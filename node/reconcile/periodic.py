@@ -5,10 +5,10 @@ subscriptions, changed or not. Otherwise it has every advantage: entries never e
 gets no message, and other brokers pass changes on at once.
 """
 
+from roamcast.node.core.routing.overrides import ALL_FILTERS
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import Context, Path, Reconciler, Routing
 from roamcast.node.reconcile.pending import Pending
-from roamcast.node.routing.overrides import ALL_FILTERS
 from roamcast.node.types import LinkId
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from roamcast.node import wire
-from roamcast.node.base.component import LinkHandlers
+from roamcast.node.core.base.component import LinkHandlers
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import Context, Path, Routing, head_end_index
 from roamcast.node.reconcile.activation import NewEnd

@@ -8,7 +8,7 @@ from roamcast.node.schema import config, secret
 type ConfigWarning = tuple[str, str]  # key, message
 MIN_BITS_PER_BEACON = 20_000  # that the radio can send in one beacon interval
 USUAL_BITS_PER_BEACON = 500_000
-MIN_TRIES = 3  # of a message before its link is given up, as in node/link/reliable/channel.py
+MIN_TRIES = 3  # of a message before its link is given up, as in node/core/link/reliable/channel.py
 
 
 def check(values: Mapping[str, Any], roaming: bool) -> Iterator[ConfigWarning]:

@@ -1,7 +1,7 @@
 """The state that outlasts a node: the interface through which a world stores it.
 
 memory.py implements the interface for emulated hosts, and host/sqlite_storage.py for real ones. The node uses it
-through node/base/group_commit.py.
+through node/core/base/group_commit.py.
 """
 
 from collections.abc import Callable, Sequence

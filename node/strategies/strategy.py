@@ -3,9 +3,9 @@
 A plug-in needs no other import from Roamcast.
 """
 
+from roamcast.node.core.routing.services import BaseStrategy, SubscriptionStrategy
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.routing.services import BaseStrategy, SubscriptionStrategy
 from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.mpr import select_relays

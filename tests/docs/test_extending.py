@@ -287,7 +287,7 @@ def test_a_faulty_plugin_gives_a_one_line_error(folder, change, file, expected):
     if change is not None:
         text = (folder / file).read_text()
         assert text.count(change[0]) == 1
-        head = "from roamcast.node.routing.tree_strategy import TreeStrategy\n" if "Strategy" in change[1] else ""
+        head = "from roamcast.node.core.routing.tree_strategy import TreeStrategy\n" if "Strategy" in change[1] else ""
         (folder / file).write_text(head + text.replace(change[0], change[1]))
     assert expected in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
 

@@ -13,8 +13,8 @@ from roamcast.field.collect import collect
 from roamcast.field.logs import scan
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.overlay.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.host.recording.logs import FieldRecordLog, rotated_files
-from roamcast.node.overlay.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 from roamcast.node.schema.record_values import enumerations
 from tests.analysis.support.ingest import ingest_text

@@ -9,7 +9,7 @@ from roamcast.field.fleet.management.store import CommandStore
 from roamcast.field.fleet.session import Session
 from roamcast.migrations.fleet import FORMAT
 from roamcast.migrations.formats import NewerFormatError
-from roamcast.node.link.auth import signing
+from roamcast.node.core.link.auth import signing
 from tests.migrations.writers.fleet import COMMAND_FOLDER, EVENTS, RUN
 from tests.support.stored import archives, name_of, unpack
 

@@ -8,10 +8,10 @@ import pytest
 from roamcast import Client
 from roamcast.migrations.node_log import FORMAT, checksum
 from roamcast.node import wire
-from roamcast.node.base import stored_event
 from roamcast.node.broker.broker import Broker
+from roamcast.node.core.base import stored_event
 from roamcast.node.host.keys import keyfile, roster
-from roamcast.node.recovery.carry.persistence import COPIES_BYTES
+from roamcast.node.layers.carry.persistence import COPIES_BYTES
 from roamcast.node.storage import Row
 from tests.migrations.databases import query
 from tests.migrations.writers import log

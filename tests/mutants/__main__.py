@@ -15,18 +15,18 @@ from tests.mutants.runner import BrokenTest, enter_copy, failing_test
 from tests.mutants.selection import select_tests
 
 DEFAULT_PATHS = (
-    "node/link",
-    "node/recovery/carry",
+    "node/core/link",
+    "node/layers/carry",
     "node/strategies/mesh",
-    "node/overlay/fixed",
-    "node/overlay/maodv",
+    "node/core/overlay/fixed",
+    "node/core/overlay/maodv",
     "node/reconcile",
-    "node/roaming",
+    "node/core/roaming",
     "node/repair",
     "node/handoff",
     "node/client",
     "node/broker/broker.py",
-    "node/broker/core.py",
+    "node/core/routing_core.py",
     "analysis/delivery",
 )
 PRELOADED = ("numpy", "pandas", "pydantic", "scipy.spatial", "trio")  # imported once instead of for each mutant

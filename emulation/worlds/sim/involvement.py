@@ -9,11 +9,11 @@ from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.endpoint import Decode
+from roamcast.node.core.link.reliable.channels import ChannelManager
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
-from roamcast.node.link.endpoint import Decode
-from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId
 

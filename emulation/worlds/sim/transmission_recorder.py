@@ -11,7 +11,7 @@ from roamcast.emulation.radio.frame import NOISE, Frame, Transmission
 from roamcast.emulation.radio.medium import Medium
 from roamcast.node import schema, wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import id_text
 

@@ -17,12 +17,12 @@ from roamcast.experiments.reproduction.overlay.network import End, Network, Time
 from roamcast.experiments.reproduction.overlay.parameters import Parameters
 from roamcast.experiments.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.reliable.segment import DROPPABLE
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.environment import Runtime
-from roamcast.node.link.reliable.segment import DROPPABLE
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent
 

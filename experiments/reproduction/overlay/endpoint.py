@@ -3,8 +3,8 @@
 import math
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import Radio
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import Radio
 from roamcast.node.environment import Runtime
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer, Route

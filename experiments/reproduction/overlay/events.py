@@ -9,10 +9,10 @@ import math
 import random
 from functools import cache
 
+from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.filters import Attributes, Constraint, Filter, Index
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import Epoch, LinkId, NodeId
 
 NAME = "text"

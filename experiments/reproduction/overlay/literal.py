@@ -8,11 +8,11 @@ only the message count differs. As in the node, entries belong to a link's incar
 
 from collections.abc import Iterable
 
+from roamcast.node.core.routing.overrides import AllFilters
+from roamcast.node.core.routing.strategy import Context
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.table import FilterHash, Hop
 from roamcast.node.filters import Filter
-from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent
 

@@ -15,7 +15,7 @@ from typing import Any
 
 from roamcast.experiments.reproduction.overlay.sizes import SINGLE, numbers, patterns
 from roamcast.node import wire
-from roamcast.node.base.component import LinkHandlers
+from roamcast.node.core.base.component import LinkHandlers
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId
 

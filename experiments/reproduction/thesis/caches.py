@@ -1,4 +1,4 @@
-"""The node's cache of event ids (node/overlay/optimize/bloom.py), for events that are all known before the run.
+"""The node's cache of event ids (node/core/overlay/optimize/bloom.py), for events that are all known before the run.
 
 The node adds ids one at a time, which would dominate the run time. This vectorized version reads them from arrays. It
 uses the same hashes and gives the same answers, false positives included; a test compares whole runs.
@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from roamcast.experiments.reproduction.thesis.costs import Groups
 from roamcast.experiments.reproduction.thesis.jobs import Workload
-from roamcast.node.overlay.optimize.bloom import HASHES, Cache, Sample, digest, layout
+from roamcast.node.core.overlay.optimize.bloom import HASHES, Cache, Sample, digest, layout
 from roamcast.node.types import EventId
 
 type Positions = NDArray[np.uint32]  # (events, HASHES): the bits of each id in a filter

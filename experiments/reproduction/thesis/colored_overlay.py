@@ -13,13 +13,14 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
 from roamcast.experiments.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.experiments.reproduction.thesis.runtime import ClockRuntime
-from roamcast.node import overlay, wire
-from roamcast.node.base.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
-from roamcast.node.broker.core import RoutingCore
+from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.core import overlay
+from roamcast.node.core.base.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
+from roamcast.node.core.overlay.colored.tree import ColoredTree
+from roamcast.node.core.routing.table import FilterHash, Hop
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.node.overlay.colored.tree import ColoredTree
-from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.strategies.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
 from roamcast.node.util.timers import PeriodicTimer

@@ -18,8 +18,8 @@ from roamcast.experiments.reproduction.overlay.events import PatternTable, Text,
 from roamcast.experiments.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.experiments.reproduction.thesis.runtime import ClockRuntime
 from roamcast.node import wire
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer

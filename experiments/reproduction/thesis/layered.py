@@ -8,10 +8,10 @@ from typing import Any, NamedTuple
 from roamcast.analysis.delivery import ordering as order
 from roamcast.experiments.reproduction.thesis.colored_overlay import CLIENT, CURRENT, Broker, Overlay
 from roamcast.node import wire
-from roamcast.node.base.interfaces import COLORS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import COLORS
+from roamcast.node.core.routing.damage import Damage
 from roamcast.node.filters import parse
-from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of

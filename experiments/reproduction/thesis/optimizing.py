@@ -16,16 +16,16 @@ from roamcast.experiments.reproduction.thesis.jobs import LONGEST_DELAY, Reassig
 from roamcast.experiments.reproduction.thesis.meter import BIN, Meter
 from roamcast.experiments.reproduction.thesis.world import World
 from roamcast.node import wire
-from roamcast.node.broker.core import OPTIMIZERS
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.overlay import optimize
+from roamcast.node.core.overlay.optimize.ci import CostAndInterest
+from roamcast.node.core.overlay.optimize.consensus import Consensus
+from roamcast.node.core.overlay.optimize.heuristic import Heuristic
+from roamcast.node.core.overlay.optimize.mit import MaximumInterestTree
+from roamcast.node.core.overlay.optimize.optimizer import Optimizer
+from roamcast.node.core.routing.table import SubscriptionTable
+from roamcast.node.core.routing_core import OPTIMIZERS
 from roamcast.node.filters import Constraint, Filter
-from roamcast.node.overlay import optimize
-from roamcast.node.overlay.optimize.ci import CostAndInterest
-from roamcast.node.overlay.optimize.consensus import Consensus
-from roamcast.node.overlay.optimize.heuristic import Heuristic
-from roamcast.node.overlay.optimize.mit import MaximumInterestTree
-from roamcast.node.overlay.optimize.optimizer import Optimizer
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import NodeId
 
 TICK = 0.01  # s, as in section 4.4.3

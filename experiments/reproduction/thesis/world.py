@@ -17,11 +17,11 @@ from roamcast.experiments.reproduction.overlay.scripted_tree import Edge, Script
 from roamcast.experiments.reproduction.thesis.runtime import ClockRuntime
 from roamcast.experiments.reproduction.thesis.underlay import Floats
 from roamcast.node import wire
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.table import SubscriptionTable
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent
 

@@ -31,10 +31,10 @@ from roamcast.errors import RoamcastError
 from roamcast.field.fleet.device import agent, player
 from roamcast.node.broker import plugins
 from roamcast.node.broker.broker import Broker
+from roamcast.node.core.roaming.device import Device
 from roamcast.node.host import daemon, print_status, startup
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.settings import Settings
-from roamcast.node.roaming.device import Device
 
 # At this signal, the node writes its pending records and suspends itself. A crash then loses none of the measurement.
 SUSPEND_SIGNAL = signal.SIGUSR1

@@ -12,7 +12,7 @@ import cbor2
 
 from roamcast.field.fleet import FleetError
 from roamcast.field.fleet.device import agent
-from roamcast.node.link.auth import signing
+from roamcast.node.core.link.auth import signing
 
 MAX_BYTES = 4 * 10**6  # as sent
 MAX_PLAIN_BYTES = 64 * 10**6

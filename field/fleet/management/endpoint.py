@@ -8,8 +8,8 @@ from typing import NamedTuple, get_type_hints
 import cbor2
 import trio
 
+from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.host import print_status
-from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.schema import canonical, encryption
 from roamcast.node.util.ratelimit import LOG_INTERVAL
 

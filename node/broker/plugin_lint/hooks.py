@@ -8,13 +8,13 @@ from difflib import SequenceMatcher
 from typing import Any
 
 from roamcast.node.broker.plugin_lint.source import Function, Mistake, Source
+from roamcast.node.core.parts.part import Part
+from roamcast.node.core.routing.constructor import signature
+from roamcast.node.core.routing.strategy import Strategy
+from roamcast.node.core.routing.tree_strategy import TreeStrategy
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
-from roamcast.node.parts import Part
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
-from roamcast.node.routing.constructor import signature
-from roamcast.node.routing.strategy import Strategy
-from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.strategies.strategy import MeshStrategy
 
 _ABSTRACT = (

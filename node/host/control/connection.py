@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
+from roamcast.node.core.roaming.device import Device
+from roamcast.node.core.routing.local_clients import RequestError, StorageUnavailableError
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
@@ -24,12 +26,10 @@ from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CLIENT_QUEUE_BYTES
-from roamcast.node.link.auth.signatures import SIGNATURE_BYTES
-from roamcast.node.recovery.durable.claim import Claim
-from roamcast.node.recovery.durable.participant import STORAGE_ADVICE
-from roamcast.node.recovery.durable.subscriber import Update
-from roamcast.node.roaming.device import Device
-from roamcast.node.routing.local_clients import RequestError, StorageUnavailableError
+from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.participant import STORAGE_ADVICE
+from roamcast.node.layers.durable.subscriber import Update
+from roamcast.node.layers.signatures import SIGNATURE_BYTES
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.storage import StorageError
 from roamcast.node.types import LinkId
@@ -39,7 +39,7 @@ from roamcast.node.wire.options import NO_OPTIONS, EventOptions, is_best_effort,
 from roamcast.node.wire.pending_values import PendingValues
 
 if TYPE_CHECKING:
-    from roamcast.node.recovery.carry.retained import RetainedValues
+    from roamcast.node.layers.carry.retained import RetainedValues
 
 MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 MIN_QUEUED_EVENTS, HARD_QUEUE_BYTES = 8, 3 << 20  # a burst of large events may exceed it, up to this size

@@ -16,6 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.node.broker.broker import Broker
+from roamcast.node.core.roaming.device import Device
+from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
 from roamcast.node.host.control import paths
@@ -26,8 +28,6 @@ from roamcast.node.host.files import file_lock
 from roamcast.node.host.reactor import READ, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CONTROL_CONNECTIONS
-from roamcast.node.roaming.device import Device
-from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.util.ratelimit import RateLimiter
 
 CLIENT_PREFIX = "local-"  # followed by the connection's number

@@ -3,9 +3,9 @@
 from dataclasses import replace
 from pathlib import Path
 
+from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.settings import Settings, SettingsError
-from roamcast.node.link.auth.keys import Keyring
 
 
 def load(settings: Settings, source: Path | str) -> Settings:

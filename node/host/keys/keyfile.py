@@ -17,8 +17,8 @@ from roamcast import toml_file
 from roamcast.errors import RoamcastError
 from roamcast.migrations import keys as key_format
 from roamcast.migrations.formats import NewerFormatError
+from roamcast.node.core.link.auth.keys import KEY_BYTES, KEY_NUMBERS, Key, Keyring
 from roamcast.node.host.files import atomic_write
-from roamcast.node.link.auth.keys import KEY_BYTES, KEY_NUMBERS, Key, Keyring
 
 MAX_BYTES = 1 << 20
 _HEAD = "# Group keys of a Roamcast network. Give every node a copy that only its user can read.\n"

@@ -11,10 +11,10 @@ import os
 import re
 from pathlib import Path
 
+from roamcast.node.core.link.auth import signing
+from roamcast.node.core.link.auth.signing import KEY_BYTES, MAX_KEYS, Roster, SigningKeys
 from roamcast.node.host.keys import keyfile
 from roamcast.node.host.keys.keyfile import KeyFileError
-from roamcast.node.link.auth import signing
-from roamcast.node.link.auth.signing import KEY_BYTES, MAX_KEYS, Roster, SigningKeys
 from roamcast.node.types import NodeId
 
 MAX_KEYS_PER_NODE = 2  # the old one and the new one

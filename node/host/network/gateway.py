@@ -11,9 +11,9 @@ from dataclasses import replace
 import trio
 
 from roamcast.node import wire
+from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.host.network.udp import MAX_ADDRESSES, InputClock, Receiver, UdpTransport
 from roamcast.node.host.settings import Settings
-from roamcast.node.link.auth.keys import Keyring
 from roamcast.node.types import Address, NodeId
 from roamcast.node.util.containers import BoundedDict
 

@@ -30,20 +30,20 @@ from typing import Protocol, TextIO
 
 from roamcast.node import __version__, wire
 from roamcast.node.broker.broker import Broker
-from roamcast.node.broker.faults import Injection
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.faults import Injection
+from roamcast.node.core.link.auth.keys import Key, Keyring
+from roamcast.node.core.link.auth.signing import SigningKeys, as_json
+from roamcast.node.core.link.endpoint import Decode
+from roamcast.node.core.routing.local_clients import Deliver
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.host.recording.journal_storage import JournaledStorage
-from roamcast.node.link.auth.keys import Key, Keyring
-from roamcast.node.link.auth.signing import SigningKeys, as_json
-from roamcast.node.link.endpoint import Decode
-from roamcast.node.recovery.durable.claim import Claim
-from roamcast.node.recovery.durable.subscriber import OnUpdate
-from roamcast.node.routing.local_clients import Deliver
+from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest

@@ -13,18 +13,18 @@ from typing import Any
 from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.node.broker.broker import Broker
-from roamcast.node.broker.faults import Injection
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.faults import Injection
+from roamcast.node.core.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.signing import from_json
+from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.filters import FilterError
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.recording.journal import FORMAT, code_digest, key_fingerprint
 from roamcast.node.host.recording.journal_storage import MissingResultError, ReplayStorage
-from roamcast.node.link.auth.keys import Keyring
-from roamcast.node.link.auth.signing import from_json
-from roamcast.node.recovery.durable.claim import Claim
-from roamcast.node.routing.local_clients import RequestError
+from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
 from roamcast.node.types import Address, NodeId, SendFailure

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import Any
 
+from roamcast.node.core.routing.services import BaseStrategy
+from roamcast.node.core.routing.strategy import Context
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.routing.services import BaseStrategy
-from roamcast.node.routing.strategy import Context
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
 from roamcast.node.strategies.mesh.subscribers import Subscribers

@@ -9,8 +9,8 @@ being done. A variant differs only in whether the wait starts, how long it is, a
 """
 
 from roamcast.node import wire
-from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.routing.strategy import Context
+from roamcast.node.core.link.airtime import broadcast_cost
+from roamcast.node.core.routing.strategy import Context
 from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar, Final
 
 from roamcast.node import wire
-from roamcast.node.base.selfishness import withholds
+from roamcast.node.core.base.selfishness import withholds
+from roamcast.node.core.parts import message_codec
+from roamcast.node.core.routing.strategy import Context, Strategy
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.parts import message_codec
-from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.subscribers import WILDCARD
 from roamcast.node.types import NodeId

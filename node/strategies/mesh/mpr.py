@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Mapping, Set
 
 from roamcast.node import schema, wire
-from roamcast.node.routing.strategy import Context
+from roamcast.node.core.routing.strategy import Context
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.flooding import Flooding
 from roamcast.node.strategies.mesh.forwarding import RECENT_EVENTS

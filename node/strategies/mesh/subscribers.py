@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
-from roamcast.node.base import capacity
+from roamcast.node.core.base import capacity
 from roamcast.node.filters import Filter, Index
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.util.containers import BoundedDict

@@ -11,16 +11,16 @@ from functools import partial
 from typing import cast
 
 from roamcast.node import wire
-from roamcast.node.base import capacity
-from roamcast.node.base.interfaces import COLORS, ColoredOverlay, LocalNode
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base import capacity
+from roamcast.node.core.base.interfaces import COLORS, ColoredOverlay, LocalNode
+from roamcast.node.core.routing.channel_adapter import ChannelAdapter
+from roamcast.node.core.routing.damage import Damage, Entries
+from roamcast.node.core.routing.strategy import Context
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.core.routing.tree_strategy import TreeStrategy
 from roamcast.node.filters import Filter
-from roamcast.node.routing.channel_adapter import ChannelAdapter
-from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.routing.tree_strategy import TreeStrategy
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, key_of, record_fields, size_of
 

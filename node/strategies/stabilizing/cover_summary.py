@@ -5,11 +5,11 @@ lookup. Comparisons run in the work queue, and every filter stays covered betwee
 itself until it is compared, and a merger stays until its constituents are merged again.
 """
 
-from roamcast.node.base.capacity import FilterQuota
+from roamcast.node.core.base.capacity import FilterQuota
+from roamcast.node.core.routing.table import FilterHash
 from roamcast.node.filters import Filter, comparison_cost, dominates, update_cost
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.merging import Group, MergeCache, merge_job
-from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane
 
 

@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.base.capacity import FilterQuota
+from roamcast.node.core.base.capacity import FilterQuota
+from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
+from roamcast.node.core.routing.announcements.simple import OwnerAdapter
+from roamcast.node.core.routing.damage import Damage
+from roamcast.node.core.routing.overrides import AllFilters
+from roamcast.node.core.routing.propagation import PropagatingStrategy
+from roamcast.node.core.routing.strategy import Context
+from roamcast.node.core.routing.table import FilterHash, Hop
 from roamcast.node.filters import Filter
-from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
-from roamcast.node.routing.announcements.simple import OwnerAdapter
-from roamcast.node.routing.damage import Damage
-from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.propagation import PropagatingStrategy
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.strategies.stabilizing.cover_summary import CoverSummary
 from roamcast.node.strategies.stabilizing.leases import Leases
 from roamcast.node.strategies.stabilizing.renewals import CoveringRenewals, Renewals

@@ -4,8 +4,8 @@ jaeger-self-managing-thesis, section 3.3.1. An entry's id is the hash of its fil
 subscriber (simple.py). An entry with a garbled id or filter is thus just another entry that nobody renews.
 """
 
+from roamcast.node.core.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.filters import Filter
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 
 type Entry = tuple[Hop, FilterHash]

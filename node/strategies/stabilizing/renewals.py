@@ -11,11 +11,11 @@ The wildcard replaces filters beyond the link's capacity. It is a lease like any
 
 from collections.abc import Collection, Iterable
 
-from roamcast.node.base.interfaces import LocalNode
+from roamcast.node.core.base.interfaces import LocalNode
+from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters
+from roamcast.node.core.routing.table import FilterHash
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import MAX_CHOICES
-from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters
-from roamcast.node.routing.table import FilterHash
 from roamcast.node.strategies.stabilizing.cover_summary import CoverSummary
 from roamcast.node.strategies.stabilizing.leases import Leases
 from roamcast.node.types import LinkId

@@ -12,16 +12,16 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from roamcast.node import wire
+from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.node.core.routing.channel_adapter import ChannelAdapter
+from roamcast.node.core.routing.damage import Damage, Entries
+from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.core.routing.overrides import AllFilters
+from roamcast.node.core.routing.propagation import PropagatingStrategy
+from roamcast.node.core.routing.strategy import Context
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.filters import Filter
-from roamcast.node.routing.advertisements import AdvertisedForwarding
-from roamcast.node.routing.channel_adapter import ChannelAdapter
-from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.hierarchical import HierarchicalForwarding
-from roamcast.node.routing.overrides import AllFilters
-from roamcast.node.routing.propagation import PropagatingStrategy
-from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent

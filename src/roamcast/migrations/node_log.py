@@ -4,7 +4,7 @@
 |---|---|
 | 0 | |
 | 1 | The table `header` names the version and the node. |
-| 2 | The table `delivered` is new, and events are encoded by node/base/stored_event.py, not as on the wire. |
+| 2 | The table `delivered` is new, and events are encoded by node/core/base/stored_event.py, not as on the wire. |
 
 Rows of all versions are alike, so an upgrade writes only the header.
 """

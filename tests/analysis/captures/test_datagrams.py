@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from roamcast.analysis.captures import datagrams, decode, headers
 from roamcast.analysis.captures.packet import Packet
 from roamcast.node import schema, wire
-from roamcast.node.link import traffic
+from roamcast.node.core.link import traffic
 from roamcast.node.schema import encryption
 from roamcast.node.types import Peer
 from tests.analysis.support import captures as build

@@ -255,7 +255,7 @@ def test_every_drop_reason_of_the_node_has_a_cause():
     records = [call for call in calls if ast.unparse(call.args[0]) == "'event_dropped'"]
     reasons = [keyword.value for call in records for keyword in call.keywords if keyword.arg == "reason"]
     reasons += [call.args[-1] for call in calls if ast.unparse(call.func) == "self._record_drop"]
-    backlog = ast.walk(ast.parse((ROOT / "node/link/reliable/backlog.py").read_text()))
+    backlog = ast.walk(ast.parse((ROOT / "node/core/link/reliable/backlog.py").read_text()))
     reasons += [
         call.args[-1]
         for call in backlog

@@ -9,7 +9,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from tests.analysis.support.simulated import BREAK, handoff, link_break
 from tests.support.command import ROOT
 

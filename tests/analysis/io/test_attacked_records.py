@@ -11,7 +11,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.field import logs
 from roamcast.node import schema
-from roamcast.node.overlay.optimize.consensus import MAX_ESTIMATE
+from roamcast.node.core.overlay.optimize.consensus import MAX_ESTIMATE
 from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.support.rundirs import Log
 

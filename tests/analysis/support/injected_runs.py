@@ -7,10 +7,10 @@ import pandas as pd
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.node.link.auth.signatures import Signatures
-from roamcast.node.link.auth.signing import SigningKeys
-from roamcast.node.routing import strategy
-from roamcast.node.routing.restart_filter import RestartFilter
+from roamcast.node.core.link.auth.signing import SigningKeys
+from roamcast.node.core.routing import strategy
+from roamcast.node.core.routing.restart_filter import RestartFilter
+from roamcast.node.layers.signatures import Signatures
 from tests.analysis.support.injections import Injection
 
 TIMES = 3  # injections per run

@@ -95,8 +95,8 @@ def test_records_and_captures_equal_those_of_plain_python(built, tmp_path):
 
 @pytest.mark.expensive
 def test_malformed_input_is_rejected_before_an_annotation_is_enforced(built, tmp_path):
-    paths = ["wire", "filters", "roaming/test_bad_input.py"]
-    paths += ["host/recording/test_journal.py", "recovery/carry/test_retained.py"]
+    paths = ["wire", "filters", "core/roaming/test_bad_input.py"]
+    paths += ["host/recording/test_journal.py", "layers/carry/test_retained.py"]
     python(built, "-m", "pytest", f"--basetemp={tmp_path}", *(f"tests/node/{path}" for path in paths))
 
 

@@ -6,8 +6,8 @@ from pydantic import ValidationError
 from roamcast import topologies
 from roamcast.emulation.workload import validation
 from roamcast.emulation.workload.validation import WorkloadError, check_tables
-from roamcast.node.base import capacity
-from roamcast.node.routing.local_clients import MAX_PAYLOAD
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.local_clients import MAX_PAYLOAD
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.scenario.schema.workload import MAX_FILTERS, Publish, Subscribe
 from tests.support.inputs.scenarios import chain, flow

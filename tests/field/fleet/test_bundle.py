@@ -8,9 +8,9 @@ import pytest
 
 from roamcast.field.fleet import FleetError, bundle, units
 from roamcast.field.fleet.device import agent
+from roamcast.node.core.link.auth import signing
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.schedule import ContactSchedule
-from roamcast.node.link.auth import signing
 from tests.support.inputs.fleet_file import small
 
 SCENARIO = "[node]\nsignatures = true\n[hosts.2.node]\nhello_interval = 3\n"

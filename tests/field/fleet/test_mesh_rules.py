@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.field.fleet import bundle, mesh, status
 from roamcast.field.fleet.management import command, report
-from roamcast.node.link.auth import signing
+from roamcast.node.core.link.auth import signing
 from tests.field.fleet.laptop_time import LaptopTime
 from tests.field.fleet.scripted import (
     RUN_ID,

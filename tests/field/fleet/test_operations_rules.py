@@ -10,8 +10,8 @@ import pytest
 from roamcast.field.fleet import FleetError, bundle, download, mesh, operations, start_plan
 from roamcast.field.fleet.management import command, report
 from roamcast.field.fleet.ssh import Connection
+from roamcast.node.core.link.auth import signing
 from roamcast.node.host.schedule import ContactSchedule
-from roamcast.node.link.auth import signing
 from tests.field.fleet.laptop_time import LaptopTime
 from tests.field.fleet.scripted import (
     RUN_ID,

@@ -18,7 +18,7 @@ from roamcast.field.fleet import bundle, config, operations
 from roamcast.field.fleet.device import agent, player
 from roamcast.field.fleet.management import command, store
 from roamcast.migrations.fleet import FORMAT
-from roamcast.node.link.auth import signing
+from roamcast.node.core.link.auth import signing
 from tests.migrations.databases import shape
 from tests.node.support.host.field_hosts import PATIENCE, environment
 from tests.node.support.host.loopback_node import Node

@@ -8,8 +8,8 @@ from contextlib import suppress
 import pytest
 
 from roamcast.node import schema, wire
+from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.filters import covers, parse
-from roamcast.node.link.auth.keys import Key
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld, chain
 

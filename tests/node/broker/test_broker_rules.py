@@ -6,13 +6,13 @@ from unittest.mock import Mock, call
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker.faults import Injection
+from roamcast.node.core.faults import Injection
+from roamcast.node.core.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.signing import SigningKeys
+from roamcast.node.core.link.congestion import LOAD_INTERVAL
+from roamcast.node.core.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.geometry import Position
-from roamcast.node.link.auth.keys import Keyring
-from roamcast.node.link.auth.signing import SigningKeys
-from roamcast.node.link.congestion import LOAD_INTERVAL
-from roamcast.node.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld, subscriber

@@ -16,8 +16,8 @@ import trio
 
 from roamcast import AsyncClient, Client, ClientError, RoamingClient
 from roamcast.node.client.checkpoint_file import CheckpointFile
+from roamcast.node.core.routing import local_clients
 from roamcast.node.host.control import protocol
-from roamcast.node.routing import local_clients
 from tests.node.support.host.loopback_node import Node
 from tests.node.support.nested_event import READING
 from tests.support import pages

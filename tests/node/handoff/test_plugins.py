@@ -3,9 +3,9 @@
 import pytest
 
 from roamcast.emulation.observe import observe
-from roamcast.node.base import capacity
 from roamcast.node.broker import plugins
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.schema.plugins import PluginCrash, PluginError
 from roamcast.topologies.scenario import examples

@@ -12,7 +12,7 @@ from roamcast.node.host import identity
 from roamcast.node.host.adoption import adopt_log
 from roamcast.node.host.control.status import Totals
 from roamcast.node.host.files import file_lock
-from roamcast.node.recovery.durable.sink import Arrival
+from roamcast.node.layers.durable.sink import Arrival
 from tests.migrations.databases import query
 from tests.node.support.host.field_hosts import PATIENCE
 from tests.node.support.host.loopback_node import nodes

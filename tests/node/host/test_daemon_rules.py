@@ -8,12 +8,12 @@ import pytest
 import trio
 
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.roaming.device import TOKEN_BYTES
 from roamcast.node.host import daemon
 from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.keys import keyfile, roster
 from roamcast.node.host.schedule import ContactSchedule, ScheduleFilter
 from roamcast.node.host.settings import Settings
-from roamcast.node.roaming.device import TOKEN_BYTES
 from tests.node.support.host.field_hosts import PATIENCE, own_port
 from tests.node.support.radio_world import RadioWorld
 

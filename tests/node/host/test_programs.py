@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from roamcast.node.base import capacity
 from roamcast.node.client import Client, ClientError
+from roamcast.node.core.base import capacity
 from roamcast.node.host.control.server import MAX_CONNECTIONS
 from tests.node.support.host.field_hosts import PATIENCE, environment, serves, until
 from tests.node.support.host.loopback_node import node, nodes, roamcast

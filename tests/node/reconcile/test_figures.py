@@ -9,7 +9,7 @@ from collections import defaultdict
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker.core import RECONCILERS
+from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.reconcile.figures import FIGURES, Net
 from tests.node.support.reconcile.timed_world import LINK, TimedWorld

@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.broker.core import RECONCILERS
+from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS
 from roamcast.node.reconcile.informed import Informed

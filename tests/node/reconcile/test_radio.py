@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.broker.core import RECONCILERS
+from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile.histories import UNFINISHED

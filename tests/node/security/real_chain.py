@@ -28,11 +28,11 @@ from roamcast.cli import main as command
 from roamcast.emulation.linux import kernel
 from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
+from roamcast.node.core.link.auth.keys import KEY_BYTES, Key
 from roamcast.node.host import daemon
 from roamcast.node.host.keys import keyfile
 from roamcast.node.host.network import udp
 from roamcast.node.host.recording.logs import rotated_files
-from roamcast.node.link.auth.keys import KEY_BYTES, Key
 from roamcast.node.types import Peer
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses

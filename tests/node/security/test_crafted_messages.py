@@ -3,9 +3,9 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.overlay.exchange.participant import Phase
+from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import parse
-from roamcast.node.overlay.exchange.participant import Phase
-from roamcast.node.routing.local_clients import RequestError
 from roamcast.node.types import LinkId
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of

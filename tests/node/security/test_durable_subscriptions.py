@@ -5,7 +5,7 @@ import random
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.recovery.durable.participant import DurableParticipant
+from roamcast.node.layers.durable.participant import DurableParticipant
 from tests.node.security.fuzzer import Fuzzer
 from tests.node.security.network import RECOVERY_TIME, Network
 from tests.node.support.recovery.durable_world import chain

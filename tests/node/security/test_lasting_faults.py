@@ -5,9 +5,9 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.base import capacity
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from roamcast.node.filters import parse
-from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from roamcast.node.types import LinkId
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of

@@ -6,9 +6,9 @@ from functools import partial
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import replay
-from roamcast.node.link.auth.keys import Key
 from roamcast.node.types import Peer
 from tests.node.security.network import ATTACKER_ADDRESS, MAX_U32, SECRET, WRONG_KEY, Network, hello, warmed_up
 from tests.node.support.radio_world import RadioWorld

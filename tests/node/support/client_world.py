@@ -3,8 +3,8 @@
 from collections import defaultdict
 from types import SimpleNamespace
 
-from roamcast.node.base.event_cache import EventCache
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.event_cache import EventCache
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld

@@ -8,12 +8,12 @@ from collections.abc import Callable
 from functools import cached_property, lru_cache
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import TreeStatus
+from roamcast.node.core.link.congestion import CongestionMonitor
+from roamcast.node.core.link.discovery.neighbors import Neighbors
+from roamcast.node.core.link.reliable.channels import ChannelManager
 from roamcast.node.environment import Timer
-from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.discovery.neighbors import Neighbors
-from roamcast.node.link.reliable.channels import ChannelManager
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter

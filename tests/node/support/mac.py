@@ -1,7 +1,7 @@
 """A group key for tests that make or read single datagrams."""
 
 from roamcast.node import wire
-from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.core.link.auth.keys import Key, Keyring
 
 KEYS = Keyring((Key(11, bytes(range(32))),), 11)
 RECEIVER = 5

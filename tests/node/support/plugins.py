@@ -4,8 +4,8 @@ import os
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from roamcast.node.broker import core
 from roamcast.node.config import implementations
+from roamcast.node.core import routing_core as core
 from roamcast.node.schema import config
 from tests.support.checkout import ROOT
 

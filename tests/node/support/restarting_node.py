@@ -1,7 +1,7 @@
 """A node that restarts with its storage, and whose scaled clock starts anew each time."""
 
-from roamcast.node.base.group_commit import Database
-from roamcast.node.link.time_scale import ScaledEnvironment
+from roamcast.node.core.base.group_commit import Database
+from roamcast.node.core.link.time_scale import ScaledEnvironment
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
 

@@ -5,12 +5,12 @@ from itertools import count
 from types import SimpleNamespace
 
 from roamcast.node import wire
+from roamcast.node.core.parts.host import PartHost
+from roamcast.node.core.parts.part import NodeServices
+from roamcast.node.core.roaming.device import Device
+from roamcast.node.core.roaming.sessions import Sessions
 from roamcast.node.filters import parse
-from roamcast.node.parts.host import PartHost
-from roamcast.node.parts.part import NodeServices
-from roamcast.node.roaming.device import Device
-from roamcast.node.roaming.drain_sessions import SessionDrain
-from roamcast.node.roaming.sessions import Sessions
+from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.support.lone_node import LoneNode

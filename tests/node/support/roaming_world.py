@@ -15,7 +15,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.roaming.session import Session
+from roamcast.node.core.roaming.session import Session
 from roamcast.node.types import EventId
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 

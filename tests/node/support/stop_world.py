@@ -10,8 +10,8 @@ import numpy as np
 from roamcast import mobility
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
-from roamcast.node.broker.planned_stop import DEADLINE
 from roamcast.node.config import NodeConfig
+from roamcast.node.layers.planned_stop.steps import DEADLINE
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
 
 

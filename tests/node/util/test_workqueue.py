@@ -7,11 +7,11 @@ from functools import partial
 
 import pytest
 
-from roamcast.node.base import capacity
 from roamcast.node.broker.broker import Broker
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.host.recording.journal import JournaledBroker, open_journal
 from roamcast.node.host.recording.journal_replay import replay
-from roamcast.node.routing.announcements.announced import WILDCARD
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue
 from tests.node.support.radio_world import RadioWorld

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import filters as filter_language
 from roamcast.node import schema, wire
-from roamcast.node.link.auth.keys import Key
+from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.filter_strategies import filters
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.schema import encryption
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import Peer

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import filters, schema, wire
-from roamcast.node.routing.local_clients import MAX_PAYLOAD
+from roamcast.node.core.routing.local_clients import MAX_PAYLOAD
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
 from tests.node.support.message_strategies import as_cbor, hop_messages, inside_messages, peers

@@ -3,7 +3,7 @@
 To run any of the node's tests there:
 
     PYTHONPATH=src .venv/bin/python -m tests.support.machines.arm_python armhf FOLDER
-    FOLDER/python-test -m pytest tests/node/recovery/durable
+    FOLDER/python-test -m pytest tests/node/layers/durable
 """
 
 import os

@@ -7,8 +7,8 @@ recovery (link/recovery_budget.py), so all neighbors together get that share of 
 
 from typing import Final
 
-from roamcast.node.base.interfaces import LocalNode
-from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.base.interfaces import LocalNode
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.strategies.mesh.mpl.history import TAG_BYTES
 from roamcast.node.util.ratelimit import TokenBucket
 

@@ -10,8 +10,8 @@ The first copy may have taken a detour. A later one with fewer hops reaches furt
 from functools import partial
 from typing import Final
 
-from roamcast.node.base.interfaces import LocalNode
-from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.base.interfaces import LocalNode
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.mpl.history import Tag, tag_of, wire_size
 from roamcast.node.strategies.mesh.mpl.transmitter import LAST_TURN, MAX_QUEUED, Transmitter

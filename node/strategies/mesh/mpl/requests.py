@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from roamcast.node import schema, wire
-from roamcast.node.base.interfaces import Broadcaster
+from roamcast.node.core.base.interfaces import Broadcaster
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.environment import Timer
-from roamcast.node.link.recovery_budget import RecoveryBudget
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, History, Tag
 from roamcast.node.types import NodeId
 

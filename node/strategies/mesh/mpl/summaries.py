@@ -16,9 +16,9 @@ from itertools import islice
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.base.event_cache import EventCache
-from roamcast.node.base.interfaces import Broadcaster
-from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.base.event_cache import EventCache
+from roamcast.node.core.base.interfaces import Broadcaster
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.strategies.mesh.mpl.allowance import Allowance
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
 from roamcast.node.strategies.mesh.mpl.trickle import Trickle

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import Broadcaster
-from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.link.unicast.one_hop import OneHopTransport
-from roamcast.node.routing.announcements.versioned import Announcement
+from roamcast.node.core.base.interfaces import Broadcaster
+from roamcast.node.core.link.airtime import broadcast_cost
+from roamcast.node.core.link.unicast.one_hop import OneHopTransport
+from roamcast.node.core.routing.announcements.versioned import Announcement
 from roamcast.node.strategies.mesh.shortest_path.distances import DistanceTable
 from roamcast.node.strategies.mesh.two_hop import TwoHopNeighbors
 from roamcast.node.types import NodeId

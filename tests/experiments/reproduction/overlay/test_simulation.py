@@ -16,8 +16,8 @@ from roamcast.experiments.reproduction.overlay.schedule import write
 from roamcast.experiments.reproduction.overlay.simulation import Run
 from roamcast.experiments.reproduction.overlay.sizes import COUNTED, numbers
 from roamcast.node import wire
-from roamcast.node.broker.core import RECOVERIES
-from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.core.routing.table import SubscriptionTable
+from roamcast.node.core.routing_core import RECOVERIES
 from roamcast.node.types import LinkId
 from roamcast.node.wire import Event, Sub
 from tests.support.examples import examples

@@ -5,7 +5,7 @@ import pytest
 
 from roamcast.experiments.reproduction.thesis import jobs
 from roamcast.experiments.reproduction.thesis.caches import caches, event_id
-from roamcast.node.overlay.optimize.bloom import Cache
+from roamcast.node.core.overlay.optimize.bloom import Cache
 
 
 @pytest.mark.parametrize("capacity", [70, 5000])

@@ -6,8 +6,8 @@ from roamcast.experiments.reproduction import simulators
 from roamcast.experiments.reproduction.overlay.events import pattern
 from roamcast.experiments.reproduction.thesis.exchanges import Experiment, Parameters
 from roamcast.node import wire
-from roamcast.node.overlay.exchange.colors import Colors
-from roamcast.node.overlay.exchange.participant import Participant
+from roamcast.node.core.overlay.exchange.colors import Colors
+from roamcast.node.core.overlay.exchange.participant import Participant
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 

@@ -18,7 +18,7 @@ from roamcast.experiments.reproduction.thesis.jobs import Scenario, Workload
 from roamcast.experiments.reproduction.thesis.meter import BIN
 from roamcast.experiments.reproduction.thesis.optimizing import TICK, Experiment, Settings, job_filter
 from roamcast.node import wire
-from roamcast.node.broker.core import OPTIMIZERS
+from roamcast.node.core.routing_core import OPTIMIZERS
 
 SMALL = Scenario(seed=1, ticks=4000, brokers=14, jobs=4, subscribers=3)
 

@@ -14,8 +14,8 @@ import trio
 from roamcast.field.fleet.device import executor, management_daemon, player, start_command
 from roamcast.field.fleet.management.command import Command, Run, Setup, sign
 from roamcast.field.fleet.management.report import Report
+from roamcast.node.core.link.auth import signing
 from roamcast.node.host.keys import keyfile
-from roamcast.node.link.auth import signing
 from tests.field.fleet.scripted import RUN_ID
 from tests.support.trio_tests import trio_test
 

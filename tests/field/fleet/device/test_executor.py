@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.field.fleet.device import agent, executor
 from roamcast.field.fleet.management.command import Command, Rejected, sign
-from roamcast.node.link.auth import signing
+from roamcast.node.core.link.auth import signing
 
 LAPTOP = b"l" * 32
 CONFIG = {"id": 1, "public_key": signing.public_key(LAPTOP).hex()}

@@ -19,8 +19,8 @@ from roamcast.field.fleet.management.command import Command, Run, Setup
 from roamcast.field.fleet.management.endpoint import Advertisement, Block, BlockRequest, Endpoint
 from roamcast.field.fleet.management.protocol import ManagementProtocol
 from roamcast.field.fleet.management.store import CommandStore
-from roamcast.node.link.auth import signing
-from roamcast.node.link.auth.keys import Key, Keyring
+from roamcast.node.core.link.auth import signing
+from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.schema import encryption
 from tests.field.fleet.laptop_time import UNIX_OFFSET, LaptopTime
 from tests.support.trio_tests import trio_test

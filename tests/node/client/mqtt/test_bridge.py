@@ -15,7 +15,7 @@ from roamcast.node.client.mqtt.session import SESSION, SessionRecord
 from roamcast.node.host import DaemonError
 from roamcast.node.host.control import paths
 from roamcast.node.host.control.protocol import MAX_PAYLOAD
-from roamcast.node.recovery.durable.stream import MAX_WAIT
+from roamcast.node.layers.durable.stream import MAX_WAIT
 from roamcast.node.storage import StorageError, memory
 from tests.node.support.host.mqtt_world import LATENCY, ModelConnection, NodeClient, mesh
 from tests.support.trio_tests import trio_test

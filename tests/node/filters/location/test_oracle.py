@@ -6,10 +6,10 @@ from collections import Counter
 
 import pytest
 
+from roamcast.node.core.routing.location import LocationForwarding
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes, restrict
 from roamcast.node.filters.location.geometry import Position
-from roamcast.node.routing.location import LocationForwarding
 from tests.node.support.radio_world import RadioWorld
 
 EXTENT = 400  # m on each side of the origin

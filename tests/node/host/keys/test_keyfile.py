@@ -2,8 +2,8 @@
 
 import pytest
 
+from roamcast.node.core.link.auth.keys import KEY_NUMBERS, Key, Keyring
 from roamcast.node.host.keys import keyfile
-from roamcast.node.link.auth.keys import KEY_NUMBERS, Key, Keyring
 
 
 @pytest.mark.parametrize(("numbers", "added"), [((2, 5), 6), ((0, KEY_NUMBERS[-1]), 1), ((6, 5), 7)])

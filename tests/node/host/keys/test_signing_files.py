@@ -17,8 +17,8 @@ from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.auth import signing
 from roamcast.node.host.keys import keyfile, roster
-from roamcast.node.link.auth import signing
 from roamcast.node.types import Peer
 from tests.node.support.host import field_hosts
 from tests.node.support.host.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures

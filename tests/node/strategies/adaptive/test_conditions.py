@@ -4,7 +4,7 @@ from itertools import combinations, cycle, islice
 
 import pytest
 
-from roamcast.node.link.channel_load import SATURATION
+from roamcast.node.core.link.channel_load import SATURATION
 from roamcast.node.strategies.adaptive.mode import COSTLY_LOAD, MAX_EVIDENCE
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.strategies.adaptive_world import AdaptiveChain

@@ -5,9 +5,9 @@ import math
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import SATURATION, ChannelLoad
-from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.discovery.neighbors import Neighbors
+from roamcast.node.core.link.channel_load import SATURATION, ChannelLoad
+from roamcast.node.core.link.congestion import CongestionMonitor
+from roamcast.node.core.link.discovery.neighbors import Neighbors
 from roamcast.node.strategies.adaptive.conditions import REPORT_LEVEL, Conditions
 from roamcast.node.strategies.adaptive.mode import (
     COSTLY_LOAD,

@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
 from tests.node.support.client_world import subscriber

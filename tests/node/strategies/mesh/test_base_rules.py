@@ -3,10 +3,10 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.parts.message_codec import MAX_BYTES
+from roamcast.node.core.routing.duplicates import WINDOW
+from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import Filter, parse
-from roamcast.node.parts.message_codec import MAX_BYTES
-from roamcast.node.routing.duplicates import WINDOW
-from roamcast.node.routing.strategy import MAX_HOPS
 from roamcast.node.strategies.mesh import forwarding
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.structureless import Header

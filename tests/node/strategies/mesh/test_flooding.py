@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from roamcast import topologies
 from roamcast.emulation.observe import observe
 from roamcast.node import wire
-from roamcast.node.link.airtime import broadcast_cost
-from roamcast.node.link.unicast import one_hop
+from roamcast.node.core.link.airtime import broadcast_cost
+from roamcast.node.core.link.unicast import one_hop
 from roamcast.node.schema.config import FLOODING_STRATEGIES
 from roamcast.node.strategies.mesh.mpr import select_relays
 from roamcast.node.types import Peer

@@ -2,8 +2,8 @@
 
 import pytest
 
+from roamcast.node.core.parts import message_codec
 from roamcast.node.filters import Filter
-from roamcast.node.parts import message_codec
 from roamcast.node.strategies.mesh.structureless import Filters, Header
 from tests.node.support.strategies.mesh_node import MeshNode
 

@@ -1,7 +1,7 @@
 """The bounded table of other nodes' filters."""
 
 from roamcast.node import wire
-from roamcast.node.base import capacity
+from roamcast.node.core.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.strategies.strategy import Event
 from tests.node.support.lossy_air import event

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import Load
+from roamcast.node.core.link.channel_load import Load
 from roamcast.node.strategies.mesh import node_set
 from roamcast.node.strategies.mesh.two_hop import TwoHopNeighbors
 from tests.node.support.lone_node import LoneNode

@@ -8,8 +8,8 @@ from functools import partial
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.parts import message_codec
 from roamcast.node.filters import parse
-from roamcast.node.parts import message_codec
 from roamcast.node.schema.config import builtin_keys
 from roamcast.node.strategies.mesh import semi_probabilistic, structureless
 from roamcast.node.types import Peer

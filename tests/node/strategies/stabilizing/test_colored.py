@@ -17,10 +17,10 @@ from roamcast.experiments.reproduction.thesis.layered import (
     settled,
 )
 from roamcast.node import wire
-from roamcast.node.base import capacity
-from roamcast.node.broker.faults import Injection
 from roamcast.node.config import NodeConfig
-from roamcast.node.overlay.colored.proposals import MAX_EXCHANGES
+from roamcast.node.core.base import capacity
+from roamcast.node.core.faults import Injection
+from roamcast.node.core.overlay.colored.proposals import MAX_EXCHANGES
 from roamcast.node.strategies.stabilizing.colored import OrderingQueue
 from roamcast.node.types import LinkId, Peer, tree_path
 from tests.node.support.lone_node import LoneNode

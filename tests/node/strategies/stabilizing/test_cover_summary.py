@@ -1,6 +1,6 @@
 """The heads and mergers of one link's filters."""
 
-from roamcast.node.base.capacity import FilterLimit, FilterQuota
+from roamcast.node.core.base.capacity import FilterLimit, FilterQuota
 from roamcast.node.filters import parse
 from roamcast.node.strategies.stabilizing.cover_summary import CoverSummary
 from roamcast.node.util.workqueue import Lane, WorkQueue

@@ -6,10 +6,10 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.base import capacity
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.damage import Damage
 from roamcast.node.filters import parse
-from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from roamcast.node.strategies.stabilizing.renewals import Renewals

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from roamcast.node.routing.damage import Damage
+from roamcast.node.core.routing.damage import Damage
 from tests.node.support import roaming_world
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile.lease_oracle import ALGORITHMS

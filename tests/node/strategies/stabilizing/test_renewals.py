@@ -1,9 +1,9 @@
 """The flags of leased entries, and the renewals that they cause on one link. Times are in seconds."""
 
-from roamcast.node.base import capacity
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters
+from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.filters import parse
-from roamcast.node.routing.announcements.announced import WILDCARD, AnnouncedFilters
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.strategies.stabilizing.leases import Leases
 from roamcast.node.strategies.stabilizing.renewals import Renewals
 from roamcast.node.types import LinkId

@@ -6,10 +6,10 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.base.interfaces import TreeStatus
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import TreeStatus
+from roamcast.node.core.routing.damage import Damage
 from roamcast.node.filters import parse
-from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import config, stabilization
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import lease_oracle, wrapper_oracle

@@ -18,8 +18,8 @@ from roamcast.node.client.mqtt.connection import BrokerAddress, matches
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.mqtt.presence import STATES
 from roamcast.node.client.received import Received
+from roamcast.node.core.routing.local_clients import StorageUnavailableError
 from roamcast.node.filters.nested import flatten, unflatten
-from roamcast.node.routing.local_clients import StorageUnavailableError
 from roamcast.node.storage.memory import COMMIT_TIME
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions, is_best_effort, options_of

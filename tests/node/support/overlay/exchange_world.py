@@ -9,9 +9,9 @@ from collections import Counter, deque
 from functools import cached_property, partial
 
 from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
-from roamcast.node.routing.local_clients import LocalClients
+from roamcast.node.core.routing.local_clients import LocalClients
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

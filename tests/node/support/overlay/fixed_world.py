@@ -5,7 +5,7 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
-from roamcast.node.broker.core import RoutingCore
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.schema import seeds
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld

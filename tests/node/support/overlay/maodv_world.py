@@ -1,8 +1,8 @@
 """A small world for the tree alone: real Maodv on a minimal core, deterministic, with loss and delays.
 
 Radio: adjacent hosts hear each other, with random loss, delay and reordering. Neighbors: beacons list the hosts heard,
-in a simplified form of node/link/discovery. Channels: FIFO, reliable, give up after 3 s, RESET for a link that is
-not open at the far end, as in node/link/reliable/channels.py.
+in a simplified form of node/core/link/discovery. Channels: FIFO, reliable, give up after 3 s, RESET for a link that is
+not open at the far end, as in node/core/link/reliable/channels.py.
 
 At every `gained` the world checks that the links which both ends hold open have no cycle.
 """
@@ -14,13 +14,13 @@ from functools import cached_property
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.unicast.relay import Relay
-from roamcast.node.overlay import Context
-from roamcast.node.overlay.maodv.state import SEEKING
-from roamcast.node.overlay.maodv.tree import Maodv
-from roamcast.node.parts.host import PartHost
-from roamcast.node.parts.part import NodeServices
+from roamcast.node.core.link.congestion import CongestionMonitor
+from roamcast.node.core.link.unicast.relay import Relay
+from roamcast.node.core.overlay import Context
+from roamcast.node.core.overlay.maodv.state import SEEKING
+from roamcast.node.core.overlay.maodv.tree import Maodv
+from roamcast.node.core.parts.host import PartHost
+from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

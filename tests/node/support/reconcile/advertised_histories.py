@@ -5,9 +5,9 @@ from functools import reduce
 
 import pytest
 
+from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import overlaps, parse
-from roamcast.node.routing.advertisements import AdvertisedForwarding
-from roamcast.node.routing.local_clients import RequestError
 from tests.node.support.reconcile import histories
 from tests.node.support.reconcile.histories import CLIENTS, EVENTS, History, forwarded, in_words
 

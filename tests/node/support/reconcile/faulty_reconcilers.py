@@ -1,12 +1,12 @@
 """Reconciliation protocols with one faulty operation each, by name in MUTANTS. The oracles must detect them."""
 
 from roamcast.node import wire
+from roamcast.node.core.routing.overrides import ALL_FILTERS, AllFilters
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.reconcile.notified import Notified
 from roamcast.node.reconcile.path import ReconfigurationPath
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.reconcile.timed import Timed
-from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters
 
 MUTANTS = {}
 

@@ -15,11 +15,11 @@ from itertools import count
 from roamcast.experiments.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.experiments.reproduction.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
-from roamcast.node.broker.core import RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.routing.announcements.simple import OwnerAdapter, Subscription
+from roamcast.node.core.routing.damage import Damage
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.filters import Filter, covers, mergers, parse
-from roamcast.node.routing.announcements.simple import OwnerAdapter, Subscription
-from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId

@@ -9,12 +9,12 @@ from collections import deque
 from functools import cached_property, partial
 
 from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node.broker.core import RECONCILERS, RoutingCore
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.core.routing.local_clients import LocalClients
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing_core import RECONCILERS, RoutingCore
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing.hierarchical import HierarchicalForwarding
-from roamcast.node.routing.local_clients import LocalClients
-from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

@@ -1,10 +1,10 @@
 """Single nodes with a recovery budget, for tests that drive it or its users by hand."""
 
 from roamcast.node import wire
-from roamcast.node.link.channel_load import RETRY_FACTOR, UNIT, ChannelLoad
-from roamcast.node.link.congestion import CongestionMonitor
-from roamcast.node.link.discovery.neighbors import Neighbors
-from roamcast.node.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.link.channel_load import RETRY_FACTOR, UNIT, ChannelLoad
+from roamcast.node.core.link.congestion import CongestionMonitor
+from roamcast.node.core.link.discovery.neighbors import Neighbors
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
 from tests.node.support.lossy_air import LoneHost

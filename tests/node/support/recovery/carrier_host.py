@@ -3,11 +3,11 @@
 from types import SimpleNamespace
 
 from roamcast.node import wire
-from roamcast.node.base.event_cache import EventCache
-from roamcast.node.base.group_commit import Database
-from roamcast.node.link.channel_load import ChannelLoad
-from roamcast.node.link.recovery_budget import RecoveryBudget
-from roamcast.node.recovery.carry.carrier import Carrier, Context
+from roamcast.node.core.base.event_cache import EventCache
+from roamcast.node.core.base.group_commit import Database
+from roamcast.node.core.link.channel_load import ChannelLoad
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.layers.carry.carrier import Carrier, Context
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import LoneHost
 

@@ -8,9 +8,9 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
+from roamcast.node.core.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.filters import parse
 from roamcast.node.host.control.protocol import BEFORE_BOOT
-from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.storage import LOG, StorageError
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions

@@ -3,11 +3,11 @@
 import random
 
 from roamcast.node import wire
-from roamcast.node.base.group_commit import Database
+from roamcast.node.core.base.group_commit import Database
 from roamcast.node.filters import parse
-from roamcast.node.recovery.durable.chain_table import ChainTable
-from roamcast.node.recovery.durable.log import PublicationLog
-from roamcast.node.recovery.durable.log_server import LogServer
+from roamcast.node.layers.durable.chain_table import ChainTable
+from roamcast.node.layers.durable.log import PublicationLog
+from roamcast.node.layers.durable.log_server import LogServer
 from roamcast.node.types import Peer
 from tests.node.support.lone_node import LoneNode
 from tests.node.support.recovery.lone_subscriber import PUBLISHER

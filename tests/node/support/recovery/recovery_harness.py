@@ -4,12 +4,12 @@ import random
 from functools import cached_property
 
 from roamcast.node import wire
-from roamcast.node.base.event_cache import EventCache
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.event_cache import EventCache
+from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.filters import parse
-from roamcast.node.recovery.gossip import Context
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.gossip import Context
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

@@ -6,10 +6,10 @@ from contextlib import contextmanager
 
 import pytest
 
-from roamcast.node.recovery.durable.links import NO_EVENT
-from roamcast.node.recovery.durable.log import PublicationLog
-from roamcast.node.recovery.durable.reorder_buffer import ReorderBuffer
-from roamcast.node.recovery.durable.stream import Stream
+from roamcast.node.layers.durable.links import NO_EVENT
+from roamcast.node.layers.durable.log import PublicationLog
+from roamcast.node.layers.durable.reorder_buffer import ReorderBuffer
+from roamcast.node.layers.durable.stream import Stream
 
 
 class SilenceOracle:

@@ -1,7 +1,7 @@
 """A lone node that floods and keeps the hosts' filters."""
 
+from roamcast.node.core.routing.announcements.versioned import Announcement
 from roamcast.node.filters import parse
-from roamcast.node.routing.announcements.versioned import Announcement
 from roamcast.node.strategies.mesh.shortest_path.distances import DistanceTable
 from roamcast.node.strategies.mesh.shortest_path.filter_flood import FilterFlood
 from roamcast.node.strategies.mesh.shortest_path.host_filters import HostFilterTable

@@ -1,7 +1,7 @@
 """One broker with a baseline, whose peers are played by the test."""
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.mesh_node import MeshNode
 

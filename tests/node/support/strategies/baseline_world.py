@@ -3,7 +3,7 @@
 from collections import Counter
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from tests.node.support.strategies.mesh_world import MeshWorld
 
 

@@ -1,7 +1,7 @@
 """One broker without a tree, whose peers are played by the test."""
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import event
 from tests.node.support.radio_world import RadioWorld

@@ -2,8 +2,8 @@
 
 from itertools import combinations
 
+from roamcast.node.core.routing.announcements.versioned import Announcement
 from roamcast.node.filters import parse
-from roamcast.node.routing.announcements.versioned import Announcement
 from tests.node.support.radio_world import RadioWorld
 
 

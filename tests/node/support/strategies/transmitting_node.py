@@ -1,6 +1,6 @@
 """A lone node with the transmitter of floods."""
 
-from roamcast.node.link.channel_load import Load
+from roamcast.node.core.link.channel_load import Load
 from roamcast.node.strategies.mesh.mpl.transmitter import Transmitter
 from tests.node.support.lone_node import LoneNode
 

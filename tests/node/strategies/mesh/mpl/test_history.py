@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, History, tag_of, wire_size
 from roamcast.node.wire.events import MAX_AGE

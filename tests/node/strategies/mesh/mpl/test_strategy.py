@@ -8,7 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
 from tests.node.support import memory

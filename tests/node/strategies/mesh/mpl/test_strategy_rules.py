@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.parts import message_codec
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.strategies.mesh.mpl.history import tag_of

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.base.event_cache import EventCache
+from roamcast.node.core.base.event_cache import EventCache
 from roamcast.node.strategies.mesh.mpl.history import MAX_TAGS, History, split_tags
 from roamcast.node.strategies.mesh.mpl.summaries import LARGE, MAX_SKIPPED, OLDER_SAMPLES, Summaries
 from tests.node.support.lone_node import START

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.airtime import broadcast_cost
+from roamcast.node.core.link.airtime import broadcast_cost
 from tests.node.support.strategies.announcing_node import AnnouncingNode, announcement
 
 

@@ -6,10 +6,10 @@ from statistics import mean
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.base import capacity
+from roamcast.node.core.base import capacity
+from roamcast.node.core.routing.announcements.versioned import MIN_WEIGHT, changes_of, weight_of
 from roamcast.node.filters import Constraint, Filter, parse
 from roamcast.node.filters.covering import covers
-from roamcast.node.routing.announcements.versioned import MIN_WEIGHT, changes_of, weight_of
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.shortest_path import host_filters
 from roamcast.node.strategies.mesh.shortest_path.distances import MAX_HOSTS

@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.routing.announcements.versioned import MIN_WEIGHT, changes_of
 from roamcast.node.filters import parse
-from roamcast.node.routing.announcements.versioned import MIN_WEIGHT, changes_of
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.shortest_path import host_filters
 from roamcast.node.types import AGE_ERROR

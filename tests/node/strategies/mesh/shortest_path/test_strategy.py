@@ -6,9 +6,9 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.airtime import transfer_cost
-from roamcast.node.link.unicast.relay import BLOCK_TIME
-from roamcast.node.parts import message_codec
+from roamcast.node.core.link.airtime import transfer_cost
+from roamcast.node.core.link.unicast.relay import BLOCK_TIME
+from roamcast.node.core.parts import message_codec
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES
 from roamcast.node.strategies.mesh.shortest_path import distances, strategy
 from roamcast.node.strategies.mesh.shortest_path.airtime import MIN_FLOOD_TARGETS
@@ -475,7 +475,7 @@ def test_a_busy_channel_gets_no_broadcasts_in_place_of_equally_slow_unicasts():
 
 
 def test_events_that_overflow_a_queue_are_sent_later(monkeypatch):
-    monkeypatch.setattr("roamcast.node.link.unicast.source_route.MAX_PACED_FRAGMENTS", 10)
+    monkeypatch.setattr("roamcast.node.core.link.unicast.source_route.MAX_PACED_FRAGMENTS", 10)
     world = diamond()
     for _ in range(40):
         world.publish(0, size=SIZE, wait=0.0)

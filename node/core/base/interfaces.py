@@ -1,0 +1,447 @@
+"""The interfaces that the protocols need from each other and from the link layer.
+
+The protocols run in `Broker`, and also on the ideal links of the papers' evaluations. They therefore receive
+their collaborators as these types. A lower layer notifies a higher one through a listener.
+
+The interfaces that serve each received datagram are base classes, because compiled code calls only those directly.
+"""
+
+import math
+import random
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple, Protocol
+
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.component import Component
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route, SendFailure
+from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
+
+type Digest = tuple[NodeId, int, int, bytes]  # neighbor, link token, channel position, digest of the announced filters
+
+
+class TreeStatus(NamedTuple):
+    """A node's position in its tree; carried in its HELLO."""
+
+    leader: NodeId  # the root; during a repair, the node that lost its parent
+    depth: int
+    parent: NodeId | None
+    repairing: bool  # this subtree is cut off from its leader, and a repair is under way
+
+
+# ---- services of the node (link/endpoint.py) -----------------------------------------------------------------------
+@mypyc_attr(allow_interpreted_subclasses=True)
+class LocalNode:
+    """The identity, settings and shared services of the node that a component belongs to."""
+
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime) -> None:
+        self.local = local
+        self.config = config
+        self.env = env
+        self.limiter = RateLimiter(env)
+        self.work = WorkQueue(env, self.limiter)
+
+    def dropped(self, reason: str) -> None:
+        """Count a received datagram or message that was rejected."""
+        raise NotImplementedError
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Broadcaster(LocalNode):
+    """A node that can send.
+
+    Attributes:
+        broadcast_time, unicast_time: The airtime (s) of its datagrams so far, at the nominal rates and without retries.
+    """
+
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime) -> None:
+        super().__init__(local, config, env)
+        self.broadcast_time = 0.0
+        self.unicast_time = 0.0
+
+    def broadcast(self, *messages: wire.Message) -> None:
+        """Send these messages in one datagram to all hosts in range."""
+        raise NotImplementedError
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Radio(Broadcaster):
+    """The sending side of `Endpoint`.
+
+    Attributes:
+        counter: The number of datagrams sent in this incarnation.
+        keyed: Whether the node has a group key. Challenges then identify the incarnation.
+    """
+
+    def __init__(self, local: Peer, config: NodeConfig, env: Runtime, keyed: bool = False) -> None:
+        super().__init__(local, config, env)
+        self.counter = 0
+        self.keyed = keyed
+
+    def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
+        """Send these messages in one datagram to one radio neighbor."""
+        raise NotImplementedError
+
+    def try_unicast_with_feedback(
+        self, destination: NodeId, message: wire.Message, on_failure: Callable[[SendFailure], None]
+    ) -> bool:
+        """Send as `Environment.unicast_with_feedback` does. Return False, and send nothing, if the radio cannot."""
+        return False
+
+    def reply(self, destination: NodeId, message: wire.Message) -> bool:
+        """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
+        raise NotImplementedError
+
+
+# ---- link layer ----------------------------------------------------------------------------------------------------
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Neighborhood(Component):
+    """A neighbor table. This base class remains empty, as for a device, which sends no beacons.
+
+    Attributes:
+        two_way: The two-way radio neighbors, which only the table itself modifies.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.two_way: dict[NodeId, Peer] = {}
+
+    def heard_at(self, node: NodeId) -> float:
+        """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
+        return -math.inf
+
+    def hears_us(self, node: NodeId) -> bool:
+        """Return whether a node's beacons arrive and have not shown the link to be one-way. The link may be new."""
+        return False
+
+    def heard_within(self, intervals: float) -> list[NodeId]:
+        """Return the nodes of `hears_us` whose silence is shorter than this many of their beacon intervals."""
+        return []
+
+    def etx(self, node: NodeId) -> float:
+        """Return the expected number of transmissions per datagram to the node, at least 1."""
+        return 1.0
+
+    def is_fading(self, node: NodeId) -> bool:
+        """Return whether many of the node's latest beacons are missing. The ETX can take longer to show this."""
+        return False
+
+    def hears_other_tree(self) -> bool:
+        """Return whether a lasting one-way link leads here from another tree, so that the two cannot merge."""
+        return False
+
+
+class HopRelay(Protocol):
+    def send(
+        self,
+        destination: NodeId,
+        message: wire.Message,
+        failed: Callable[[], None] | None = None,
+        force: bool = False,
+        tries: int | None = None,
+    ) -> None:
+        """Send a message to a radio neighbor outside the channels, until it is acknowledged (link/unicast/relay.py)."""
+
+    def was_quiet(self) -> bool:
+        """Return whether there has been too little traffic lately to explain lost beacons."""
+
+    def is_busy(self) -> bool:
+        """Return whether traffic takes much of the airtime."""
+
+    def slowdown(self) -> float:
+        """Return the factor, at least 1, by which congestion lengthens a handshake."""
+
+
+class SourceRouting(Protocol):
+    last_fragment_at: float  # s; arrival of the latest fragment of a long message
+
+    def send(self, route: Route, message: wire.Message) -> None:
+        """Send a message along a route that starts at this node, with best effort (link/unicast/source_route.py)."""
+
+
+class PacedSourceRouting(SourceRouting, Protocol):
+    def extend(self, route: Route, message: wire.Message) -> None:
+        """Pass on a short message that has come along the start of `route`, which goes on from this node."""
+
+    def send_paced(
+        self, route: Route, message: wire.Message, on_failure: Callable[[SendFailure], None] | None = None
+    ) -> bool:
+        """Queue a message like `send`. With `on_failure`, the first hop may be any node in range."""
+
+
+class Channels(Protocol):
+    """The reliable channels of tree links (link/reliable/channels.py)."""
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None: ...
+    def sent_position(self, link: LinkId) -> int:
+        """Return the number of segments queued so far, without events that can still be overtaken."""
+
+    def received_position(self, link: LinkId) -> int:
+        """Return the number of segments delivered, including the message that is being handled."""
+
+    def acknowledged_position(self, link: LinkId) -> int:
+        """Return the peer's cumulative acknowledgement."""
+
+
+class TreeChannels(Channels, Protocol):
+    def serves_tree(self, link: LinkId) -> bool:
+        """Return whether the channel is open and does not belong to a device."""
+
+
+class ManagedChannels(Channels, Protocol):
+    """Channels that the caller may open before their link joins the tree, and close after it has left."""
+
+    def open(self, link: LinkId) -> None: ...
+    def close(self, link: LinkId) -> None: ...
+    def accepts_control(self, link: LinkId) -> bool:
+        """Return whether flow control lets further subscription changes into the link's channel."""
+
+
+class AckListener(Protocol):
+    """A sender that keeps its own queue and paces it by the channel's acknowledgements."""
+
+    def acknowledged(self) -> None:
+        """New data was acknowledged."""
+
+
+# ---- tree, routing and clients -------------------------------------------------------------------------------------
+class TreeView(Protocol):
+    def status(self) -> TreeStatus: ...
+
+
+COLORS = 3
+
+
+class Coloring(NamedTuple):
+    """The three trees of node/core/overlay/colored/tree.py at one broker."""
+
+    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees are reset
+    color: int  # of the new tree
+    links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
+    exchanged: bool  # somewhere, the current tree differs from the old one
+
+
+class ColoredOverlay(Protocol):
+    """The colored tree, as its routing sees it. The tree calls `tree_changed` after each change."""
+
+    def coloring(self) -> Coloring: ...
+    def corrupt_clock(self, rng: random.Random) -> None:
+        """Inject a fault: set the timer to a random phase."""
+
+    def corrupt_pointers(self, rng: random.Random, share: float) -> int:
+        """Inject a fault: damage each color, pointer and flag with probability `share`; return the count."""
+
+
+class Router(Protocol):
+    """The routing, as clients see it; `client` names a local client or a device's session."""
+
+    def subscribe(self, client: str, subscription: Filter) -> None: ...
+    def unsubscribe(self, client: str, key: bytes) -> None: ...
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        """Withdraw several filters in one pass."""
+
+    def publish(self, event: wire.Event) -> None: ...
+
+
+class Exchanger(Protocol):
+    """The planned exchange of one tree link by another (exchange/)."""
+
+    @property
+    def busy(self) -> bool:
+        """Whether this node is locked for an exchange, or waits to retry its own."""
+
+    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
+        """Link this node, `cycle[0]`, to `cycle[-1]`, and remove the link between `cycle[old]` and `cycle[old + 1]`.
+
+        `cycle` is the tree path, of 3 to 128 nodes. `done` is called once, and never from within this call, with one
+        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is not a path of the tree);
+        refused (by the tree); link_lost, timeout or overflow (the exchange fell back).
+        """
+
+
+PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
+type FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it was added
+
+
+class Advertiser(Protocol):
+    """The routing, as publishers see it. Called once per distinct filter of all local clients."""
+
+    def advertise(self, advertisement: Filter) -> None: ...
+    def unadvertise(self, key: bytes) -> None: ...
+
+
+class SessionRouter(Router, Protocol):
+    """The routing, as the sessions of roaming devices see it."""
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        """Subscribe to several filters with as few messages as possible."""
+
+    def mode(self) -> str:
+        """Return how this node forwards events at present: "tree" or "broadcast"."""
+
+    def synchronized_links(self) -> list[LinkId]:
+        """Return the tree links on which no filter is held back."""
+
+    def after_announcements(self, action: Callable[[], object]) -> None:
+        """Run `action` once all subscriptions so far are in the channels, so that its messages follow them."""
+
+
+class Delivery(Protocol):
+    """Local clients and sessions, as the routing sees them."""
+
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
+        """Deliver an event, and return whether it was handed over.
+
+        `published_at` is None unless the event is late. It then estimates the publication time (s, by this node's
+        clock), and the client receives the event only if it was subscribed at that time.
+        """
+
+
+type EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
+type ForwardEvent = Callable[
+    [AnyEvent, None, list[LinkId], float], object
+]  # sends a late event, with its publication time
+
+
+class BackfillSender(Protocol):
+    """recovery/backfill.py, as the routing sees it. Times are in seconds."""
+
+    def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
+        """Store an event that arrived over `in_link` and leaves over `links`. Only a late one has `published_at`."""
+
+    def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
+        """Offer the matching events that arrived since `since` and have not crossed the link."""
+
+    def request_received(self, link: LinkId, message: wire.EventRequest) -> None:
+        """Send the requested events, and offer the next batch."""
+
+    def is_pending(self, link: LinkId) -> bool:
+        """Return whether events still wait to be sent over the link."""
+
+    def remove_link(self, link: LinkId) -> None:
+        """Drop a closed link's waiting events. Its replacement will request them again."""
+
+
+class Recovery(Protocol):
+    """An algorithm of recovery/gossip/. The routing notifies it of each event and each change of the table."""
+
+    def process_event(
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
+        """Cache a new event, and return the event to forward and those of its `clients` that still need it.
+
+        `in_link` is None for a local publication. `published_at` (s) is given only for late events.
+        """
+
+    def has_received(self, event_id: EventId, published_at: float | None = None) -> bool:
+        """Return whether the event has arrived over the tree or by gossip."""
+
+    def link_subscribed(self, link: LinkId, key: bytes) -> None:
+        """Note a table entry for a tree link that is new, or has just been unblocked."""
+
+    def link_unsubscribed(self, pattern: Filter) -> None:
+        """Note that a tree link's entry was removed. Other entries for the pattern may remain."""
+
+    def client_subscribed(self, key: bytes) -> None:
+        """Note a new table entry for a local client."""
+
+    def client_unsubscribed(self, key: bytes) -> None:
+        """Note that the pattern has lost its last local subscriber."""
+
+
+class RecoveryDelivery(Protocol):
+    """Local clients and sessions, as recovery sees them."""
+
+    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
+        """Deliver to the clients that are subscribed and were so at `published_at` (s). Return their number."""
+
+
+# ---- listeners, which Broker and RoutingCore implement -------------------------------------------------------------
+class NeighborListener(Protocol):
+    """Receives the notifications of neighbor discovery, and supplies the content of each HELLO."""
+
+    def neighbor_up(self, peer: Peer) -> None: ...
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        """A neighbor was lost. `reason` is silent, one_way, restarted or channel."""
+
+    def suspected(self, peer: Peer, tries: int) -> None:
+        """The neighbor has been silent for unusually long, or has not acknowledged data. Called once per silence.
+
+        It takes `tries` unanswered attempts to distinguish a lost neighbor from bad luck.
+        """
+
+    def hello_received(self, peer: Peer, hello: wire.Hello, digests: list[Digest], repeated: bool) -> None:
+        """A beacon arrived from a two-way neighbor.
+
+        `digests` are those meant for this node. If `repeated`, the previous call for the peer had the same HELLO.
+        """
+
+    def tree_neighbors(self) -> list[NodeId]:
+        """Return the tree neighbors, oldest link first."""
+
+    def tree_status(self) -> TreeStatus: ...
+    def digests(self) -> list[Digest]: ...
+
+
+class ChannelOwner(Protocol):
+    """The component that receives the messages and failures of a channel."""
+
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """A channel delivered a message, in order and exactly once."""
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        """A channel failed.
+
+        `reason` is channel (no ACK within `channel_give_up`), reset (the peer does not know the link), overflow (no
+        capacity for a control message), malformed (reassembly failed), out_of_sync (the ends disagree on sequence
+        numbers) or superseded (a tree link has taken the id of a device's link).
+        """
+
+    def link_unanswered(self, link: LinkId, since: float) -> None:
+        """Data sent at `since` (s) is being retransmitted because no acknowledgement has arrived."""
+
+
+class LinkListener(ChannelOwner, Protocol):
+    """The default owner of channels, which also decides about data for a link that is not open."""
+
+    def link_pending(self, link: LinkId) -> bool:
+        """Return whether the peer may have opened this link although it is not open here."""
+
+    def confirm_pending_link(self, link: LinkId) -> None:
+        """Handle the first message over a pending link, which shows that the peer has opened its end."""
+
+
+class SourceRouteListener(Protocol):
+    def routed_message(self, route: Route, message: wire.Message) -> None:
+        """A message relayed along `route` has reached this node, its destination."""
+
+
+class ExchangeListener(Protocol):
+    """Receives planned link changes. The exchange updates channels and routing itself, without a reconciler."""
+
+    def retired(self, link: LinkId) -> None:
+        """The old link has left the tree."""
+
+    def adopted(self, link: LinkId) -> None:
+        """The new link has joined the tree."""
+
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """Handle a message of the tree that came over the new link before it was adopted here."""
+
+
+class TreeListener(Protocol):
+    """Receives changes of the tree, as specified in overlay/__init__.py."""
+
+    def gained(self, link: LinkId) -> None: ...
+    def lost(self, link: LinkId, reason: str) -> None: ...
+    def replaced(
+        self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str
+    ) -> None: ...
+    def abandoned(self, reconfiguration_id: LinkId) -> None: ...
+    def tree_changed(self) -> None:
+        """The node's position in its tree has changed."""

@@ -1,0 +1,1 @@
+"""Authentication: group keys and replay protection."""

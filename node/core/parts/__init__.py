@@ -1,0 +1,8 @@
+"""The services that every kind of part shares (docs/reference/parts.md).
+
+A *part* is a replaceable decision of a node, such as its routing strategy or its repair. A plug-in adds one.
+
+part           the base class: parameters, timers, random numbers, position, messages and counters
+host           the node's side, which calls the parts and brings them their messages
+message_codec  the encoding of a part's own messages
+"""

@@ -1,0 +1,97 @@
+"""The node's side of its parts: it provides their services, calls their common hooks and brings their messages."""
+
+from random import Random
+from typing import Any
+
+from roamcast.node import wire
+from roamcast.node.core.base.component import Component
+from roamcast.node.core.parts import message_codec
+from roamcast.node.core.parts.part import NodeServices, Part
+from roamcast.node.types import NodeId, Peer, Route
+
+
+class PartHost(Component):
+    """All parts of one node.
+
+    Attributes:
+        parts: In the order of their creation.
+    """
+
+    def __init__(self, services: NodeServices) -> None:
+        super().__init__()
+        self.parts: list[Part] = []
+        self._services = services
+        self._beaconing: list[Part] = []
+        self._located: list[Part] = []
+        self._receivers: dict[str, tuple[Part, type]] = {}  # by a message's name on the wire
+        self.hop_handlers = {wire.StrategyControl: self._on_hop_message}
+        self.routed_handlers = {wire.StrategyControl: self._on_routed_message}
+
+    def add(self, part: Part, purpose: str, random: Random) -> None:
+        """Provide a part's services. Raises TypeError for a wrong declaration in its class body.
+
+        `purpose` is a key of `record_values.PURPOSES`, or empty for a strategy. It precedes the names of the part's
+        messages, so that those of two parts cannot collide, and the analysis knows what they are for.
+        """
+        prefix = f"{purpose}." if purpose else ""
+        for name, cls in part._attach_services(self._services, prefix, random).items():
+            self._receivers[name] = part, cls
+        self.parts.append(part)
+        if type(part).on_beacon is not Part.on_beacon:
+            self._beaconing.append(part)
+        if "position" in part.uses:
+            self._located.append(part)
+
+    def allocate(self, cls: Any, purpose: str) -> Any:
+        """Return a part that has its services, but whose `__init__` has yet to run, so that it can use them."""
+        part = cls.__new__(cls)
+        self.add(part, purpose, self._services.endpoint.env.random)
+        return part
+
+    def start(self) -> None:
+        for part in self.parts:
+            for name in part.counters:
+                Part.count(part, name, 0)  # or a run that never counts would have no value, and drop out of the mean
+            part.on_start()
+
+    def neighbor_up(self, peer: Peer) -> None:
+        for part in self.parts:
+            part.on_neighbor_up(peer.node)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        for part in self.parts:
+            part.on_neighbor_down(peer.node)
+
+    def position_changed(self, x: float, y: float) -> None:
+        self._services.position = x, y
+        for part in self._located:
+            part.on_position_changed()
+
+    def beacon_messages(self) -> tuple[wire.Message, ...]:
+        """Return the messages to broadcast in this `hello_interval`, with the beacon if one is due."""
+        messages: list[wire.Message] = []
+        for part in self._beaconing:
+            messages += part._beacon_envelopes()
+        return tuple(messages)
+
+    def overheard(self, sender: Peer, envelope: wire.StrategyControl) -> None:
+        """Handle a message at a roaming client, which ignores those that brokers send to each other."""
+        if envelope.kind in self._receivers:
+            self._received(sender.node, envelope)
+
+    def _on_hop_message(self, sender: Peer, envelope: wire.StrategyControl) -> None:
+        self._received(sender.node, envelope)
+
+    def _on_routed_message(self, route: Route, envelope: wire.StrategyControl) -> None:
+        self._received(route[-2], envelope)
+
+    def _received(self, sender: NodeId, envelope: wire.StrategyControl) -> None:
+        if envelope.kind not in self._receivers:
+            self._services.endpoint.dropped("misplaced")
+            return
+        part, cls = self._receivers[envelope.kind]
+        message = message_codec.decode(cls, envelope.data)
+        if message is None:
+            self._services.endpoint.dropped("field")
+        else:
+            part.on_message(sender, message)

@@ -1,0 +1,246 @@
+"""The base class of all parts: parameters, timers, random numbers, neighbors, position, messages and counters."""
+
+import math
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from random import Random
+from types import SimpleNamespace
+from typing import Any, ClassVar, Protocol
+
+from roamcast.node import schema, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import LocalNode, Neighborhood
+from roamcast.node.core.parts import message_codec
+from roamcast.node.environment import Timer
+from roamcast.node.schema.plugins import PluginError
+from roamcast.node.types import NodeId, SendFailure
+from roamcast.node.util.timers import PeriodicTimer
+
+MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
+
+
+class Transport(Protocol):
+    """Sends to radio neighbors; see link/unicast/one_hop.py."""
+
+    def broadcast(self, message: wire.Message) -> bool: ...
+    def broadcast_once(self, message: wire.Message) -> bool: ...
+    def send(
+        self, node: NodeId, message: wire.Message, retransmit: bool, on_failure: Callable[[SendFailure], None] | None
+    ) -> bool: ...
+
+
+@dataclass(kw_only=True)
+class NodeServices:
+    """What a node shares among its parts."""
+
+    endpoint: LocalNode
+    neighbors: Neighborhood
+    transport: Transport | None = None  # in a world with a radio
+    last_signal: Callable[[NodeId], float | None] = lambda node: None  # dBm
+    position: tuple[float, float] | None = None  # m
+
+
+def _require_function(service: str, action: object) -> None:
+    """Raise PluginError at the line that called the service. The check of the source cannot trace every value."""
+    if not callable(action):
+        caller = sys._getframe(2)
+        raise PluginError(
+            f"{caller.f_code.co_filename}:{caller.f_lineno}: {service} needs a function to run later, but found "
+            f"{action!r}; write `lambda: ...` around the call"
+        )
+
+
+@lru_cache(maxsize=64)  # a simulation builds thousands of nodes with the same settings
+def _settings(config: NodeConfig) -> dict[str, Any]:
+    return config.settings()
+
+
+class Part:
+    """The services of every part, whatever its kind.
+
+    The node calls the `on_` methods, one at a time. They must not block.
+
+    Attributes:
+        messages: The NamedTuple classes of the part's own messages. Set this in the class body.
+        counters: The names of the part's own counters; see `count`. Set this in the class body.
+        uses: Which of "neighbors", "position" and "signal" the part reads. Set this in the class body. A node
+            provides only those, and sends beacons only for "neighbors". A tree implies "neighbors", and so does
+            defining `on_neighbor_up`, `on_neighbor_down` or `on_beacon`.
+        node: This node's id.
+        epoch: A number that changes when this node restarts.
+        parameters: The plug-in's own parameters and the keys of `[node]`, as attributes.
+        random: A `random.Random`, seeded from the run's seed and this node.
+    """
+
+    messages: ClassVar[Sequence[type]] = ()
+    counters: ClassVar[Sequence[str]] = ()
+    uses: ClassVar[Sequence[str]] = ()
+    _offered_services: ClassVar[Sequence[str]] = ("neighbors", "position", "signal")  # the values of `uses`
+
+    # ---- callbacks
+    def on_start(self) -> None:
+        """Called first, and once. Create the part's state and timers here."""
+
+    def on_neighbor_up(self, neighbor: int) -> None:
+        """Called when a two-way radio link has come up. The neighbor may notice the link a beacon later."""
+
+    def on_neighbor_down(self, neighbor: int) -> None:
+        """Called when a neighbor has fallen silent, no longer hears this node, or has restarted."""
+
+    def on_position_changed(self) -> None:
+        """Called after each fix of `position`. Needs "position" in `uses`."""
+
+    def on_beacon(self) -> Iterable[Any]:
+        """Return or yield messages to broadcast every `hello_interval`, with the beacon if one is due."""
+        return ()
+
+    def on_message(self, sender: int, message: Any) -> None:
+        """Called for each received instance of `messages`. The sender need not be a neighbor to get an answer."""
+
+    # ---- services
+    def now(self) -> float:
+        """Return this node's time (s). The clocks of different nodes are not synchronized."""
+        return self.__env.now()
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        """Run `action` once after `delay` seconds, unless the returned timer's `cancel()` is called first."""
+        _require_function("call_later", action)
+        return self.__env.call_later(max(delay, 0.0), action)
+
+    def call_every(self, period: float, action: Callable[[], None]) -> None:
+        """Run `action` every `period` seconds, starting at a random phase. Raises ValueError unless `period` > 0."""
+        _require_function("call_every", action)
+        if period <= 0:
+            raise ValueError(f"found a period of {period}, expected a positive one")
+        PeriodicTimer(self.__env, period, action).set(self.random.random())
+
+    @property
+    def neighbors(self) -> list[int]:
+        """The ids of the two-way radio neighbors, sorted. Needs "neighbors" in `uses`."""
+        self.__require("neighbors")
+        return sorted(self.__node.neighbors.two_way)
+
+    @property
+    def position(self) -> tuple[float, float] | None:
+        """This node's x and y (m), or None before its first fix. Needs "position" in `uses`."""
+        self.__require("position")
+        return self.__node.position
+
+    def last_signal(self, node: int) -> float | None:
+        """Return the signal strength (dBm) of a node's latest frame. Needs "signal" in `uses`.
+
+        In `on_message` and `on_event`, the sender's latest frame is the one being handled. The result is None if the
+        radio reports no signal, as on the unit disk and in `netns`.
+        """
+        self.__require("signal")
+        return self.__node.last_signal(node)
+
+    def last_heard(self, node: int) -> float:
+        """Return when a node was last heard (s), or minus infinity. Ten silent minutes may erase that time."""
+        return self.__node.neighbors.heard_at(node)
+
+    def broadcast(self, message: Any) -> None:
+        """Send a message once to all nodes in range. Raises ValueError if it does not match its declaration."""
+        if envelope := self.__wrap(message):
+            self._broadcast_envelope(envelope, True)
+
+    def send(
+        self,
+        neighbor: int,
+        message: Any,
+        retransmit: bool = True,
+        on_failure: Callable[[SendFailure], None] | None = None,
+    ) -> None:
+        """Send a message to any node that this one has heard. Raises ValueError if it does not match its declaration.
+
+        With `retransmit`, the message waits in a queue and is tried five times or more until it is acknowledged.
+        Otherwise it leaves at once, and only the radio retries it. Either way, it can be lost.
+
+        If it fails, `on_failure` is called later with a `SendFailure`. Without `retransmit`, the radio reports that in
+        `sim`, as in ns-2 and ns-3. Other worlds have no such report, so there `on_failure` implies `retransmit`.
+        """
+        if envelope := self.__wrap(message):
+            self.__radio().send(neighbor, envelope, retransmit, on_failure)
+
+    def count(self, name: str, amount: float = 1) -> None:
+        """Add to a counter. Raises ValueError unless `name` is in `counters` and `amount` is finite.
+
+        The sum over all hosts in the measured window is the metric `counter_NAME`. Each call writes a record `counted`.
+        """
+        if name not in self.counters:
+            raise ValueError(f"{name!r} is not in {type(self).__name__}.counters")
+        if not math.isfinite(amount):
+            raise ValueError(f"found {amount} for the counter {name}, expected a finite number")
+        self.__env.record("counted", name=name, amount=float(amount))
+
+    # ---- the node's side
+    @classmethod
+    def used_services(cls) -> frozenset[str]:
+        """Return `uses`, with the services that the class implies."""
+        return frozenset([*cls.uses, "neighbors"])
+
+    def _attach_services(self, node: NodeServices, prefix: str, random: Random) -> dict[str, type]:
+        """Provide the services. Return the message classes by their names on the wire, which begin with `prefix`.
+
+        Raises TypeError for a wrong declaration in the class body.
+        """
+        self.node, self.epoch = node.endpoint.local
+        self.parameters = SimpleNamespace(**_settings(node.endpoint.config))
+        self.random = random
+        # Mangled names, so that the attributes of plug-ins cannot collide with them.
+        self.__node = node
+        self.__env = node.endpoint.env
+        self.__check_declarations(MAX_NAME_BYTES - len(prefix))
+        self.__services = self.used_services()
+        self.__names = {cls.__name__: prefix + cls.__name__ for cls in self.messages}
+        return {prefix + cls.__name__: cls for cls in self.messages}
+
+    def _beacon_envelopes(self) -> list[wire.Message]:
+        """Return the messages of `on_beacon` that fit into a beacon, and broadcast the others."""
+        fitting: list[wire.Message] = []
+        for envelope in filter(None, map(self.__wrap, self.on_beacon() or ())):
+            if wire.fits(envelope):
+                fitting.append(envelope)
+            else:
+                self.__radio().broadcast(envelope)
+        return fitting
+
+    def _broadcast_envelope(self, envelope: wire.Message, retransmit: bool) -> bool:
+        """Return whether the message was accepted. Retransmitting a long one takes the neighbor table."""
+        if retransmit and "neighbors" in self.__services:
+            return self.__radio().broadcast(envelope)
+        return self.__radio().broadcast_once(envelope)
+
+    def __require(self, service: str) -> None:
+        if service not in self.__services:
+            uses = ", ".join(f'"{name}"' for name in (*self.uses, service))
+            raise ValueError(f"{type(self).__name__} reads the {service}, so add `uses = [{uses}]` to its class body")
+
+    def __check_declarations(self, max_name_bytes: int) -> None:
+        if isinstance(self.uses, str) or not set(self.uses).issubset(self._offered_services):
+            offered = ", ".join(map(repr, self._offered_services))
+            raise TypeError(f"uses: found {self.uses!r}; expected a list with any of {offered}")
+        if isinstance(self.messages, type):
+            raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
+        for cls in self.messages:
+            message_codec.check(cls)
+            if len(cls.__name__.encode()) > max_name_bytes:
+                raise TypeError(f"the name of the message {cls.__name__} is longer than {max_name_bytes} bytes")
+        if isinstance(self.counters, str) or not all(name.isidentifier() for name in self.counters):
+            raise TypeError(f'counters: found {self.counters!r}; expected a list of names, such as ["copies_sent"]')
+
+    def __radio(self) -> Transport:
+        assert self.__node.transport is not None, "a part's messages need a radio"
+        return self.__node.transport
+
+    def __wrap(self, message: Any) -> wire.StrategyControl | None:
+        name = type(message).__name__
+        if name not in self.__names:
+            raise ValueError(f"{name} is not in {type(self).__name__}.messages")
+        try:
+            return wire.StrategyControl(self.__names[name], message_codec.encode(message))
+        except wire.TooLong as error:  # not raised, because neighbors can inflate the state that a message reports
+            self.__node.endpoint.limiter.limit_reached("strategy_message_bytes", message_codec.MAX_BYTES, str(error))
+            return None

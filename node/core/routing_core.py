@@ -1,0 +1,345 @@
+"""The routing core: the protocols above the link layer, and the notifications between them.
+
+This is the mediator of cugola-murphy-picco-mobile-environment, section 6. `Broker` runs the core on the radio's link
+layer. The papers' simulators and the tests' oracles run the same class on ideal links.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, cast
+
+from roamcast.node import gossip, reconcile, wire
+from roamcast.node.config import implementations
+from roamcast.node.core.base.component import Component, LinkHandlers, RoutedHandlers
+from roamcast.node.core.base.event_cache import EventCache
+from roamcast.node.core.base.interfaces import (
+    Broadcaster,
+    Delivery,
+    ManagedChannels,
+    Neighborhood,
+    SourceRouting,
+    TreeListener,
+)
+from roamcast.node.core.link.channel_load import ChannelLoad
+from roamcast.node.core.link.congestion import CongestionMonitor
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.link.unicast.one_hop import OneHopTransport
+from roamcast.node.core.overlay import ExchangeableTree, exchange, optimize
+from roamcast.node.core.overlay.exchange.coordinator import Exchange
+from roamcast.node.core.overlay.exchange.interceptor import Interceptor
+from roamcast.node.core.overlay.optimize.optimizer import Optimizer
+from roamcast.node.core.overlay.tree import Tree
+from roamcast.node.core.parts.host import PartHost
+from roamcast.node.core.parts.part import NodeServices, Part
+from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.node.core.routing.constructor import create_strategy
+from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.location import LocationForwarding
+from roamcast.node.core.routing.strategy import Context, EventObserver, Strategy
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing.table import SubscriptionTable
+from roamcast.node.core.routing.tree_strategy import TreeStrategy
+from roamcast.node.layers.backfill import Backfill
+from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.reconcile import Reconciler, Routing
+from roamcast.node.reconcile.periodic import Periodic
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.types import LinkId, NodeId, Route
+from roamcast.node.wire.events import AnyEvent, id_of, key_of
+
+if TYPE_CHECKING:
+    from roamcast.node.gossip.base import Gossip
+
+type StrategyFactory = Callable[[Context], Strategy]
+type ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
+
+# The replaceable components, by their names in schema/config.toml.
+STRATEGIES: Mapping[str, StrategyFactory] = implementations("strategy")
+RECONCILERS: Mapping[str, ReconcilerFactory] = implementations("reconcile")
+RECOVERIES: Mapping[str, Callable[[gossip.Context], Gossip]] = implementations("recovery")
+OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
+
+
+def _ignore_event(event: AnyEvent, published_at: float | None, published_here: bool) -> None:
+    pass
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class RoutingCore:
+    """One node's table, tree, strategy, reconciler, recovery and planned exchange, as `endpoint.config` selects them.
+
+    Implements `TreeListener`, `ExchangeListener`, `SourceRouteListener` and `RecoveryDelivery` (interfaces.py).
+
+    Args:
+        create_tree: Returns the tree protocol, given its listener.
+        table, seen: Replace the subscription table and the duplicate filter.
+        strategy, reconciler: Replace the classes that the settings select, for variants of an algorithm.
+        exchanges: Support planned exchanges even if no setting needs them, because the caller requests its own.
+        drain_links: Support the exchanges of a planned stop. Unless `order` applies, they keep FIFO order.
+
+    The other arguments are passed to the strategy; see `routing.strategy.Context`.
+    """
+
+    def __init__(
+        self,
+        *,
+        endpoint: Broadcaster,
+        channels: ManagedChannels,
+        source_router: SourceRouting,
+        delivery: Delivery,
+        create_tree: Callable[[TreeListener], Tree],
+        table: SubscriptionTable | None = None,
+        seen: SeenEvents | None = None,
+        strategy: StrategyFactory | None = None,
+        reconciler: ReconcilerFactory | None = None,
+        exchanges: bool = False,
+        drain_links: bool = False,
+        record_events: bool = True,
+        neighbors: Neighborhood | None = None,
+        transport: OneHopTransport | None = None,
+        budget: RecoveryBudget | None = None,
+        is_busy: Callable[[], bool] = lambda: False,
+        signal: Callable[[NodeId], float | None] = lambda node: None,
+        parts: PartHost | None = None,
+        observe: EventObserver = _ignore_event,
+    ) -> None:
+        config = endpoint.config
+        self._endpoint = endpoint
+        self._channels = channels
+        self._source_router = source_router
+        self._delivery = delivery
+        self._observe = observe
+        self._committed_links: dict[LinkId, None] = {}  # unlike the routing's, without an exchange's planned link
+        self.features = config.features()
+        self.table = SubscriptionTable() if table is None else table
+        self.seen = SeenEvents(endpoint.env.now, config.signatures, endpoint.limiter) if seen is None else seen
+        self.store = EventCache(endpoint)
+        if parts is None:  # ideal links have no radio
+            parts = PartHost(NodeServices(endpoint=endpoint, neighbors=Neighborhood()))
+        self.parts = parts
+        self.tree = create_tree(self)
+        self.recovery = self._create_recovery()
+
+        uses_order = exchanges or "exchanges" in self.features
+        order = "fifo" if config.order == "none" and not uses_order else config.order
+        interceptor = Interceptor(channels) if uses_order or drain_links else None
+        if budget is None:  # ideal links share no channel
+            monitor = CongestionMonitor(config.data_rate, routed=True)
+            budget = RecoveryBudget(endpoint, ChannelLoad(endpoint, Neighborhood(), monitor))
+        ctx = Context(
+            endpoint=endpoint,
+            channels=interceptor or channels,
+            tree=self.tree,
+            delivery=delivery,
+            table=self.table,
+            seen=self.seen,
+            store=self.store,
+            recovery=self.recovery,
+            create_backfill=partial(Backfill, endpoint.env, self.store, budget),
+            budget=budget,
+            record_events=record_events,
+            neighbors=neighbors,
+            transport=transport,
+            signal=signal,
+            parts=self.parts,
+            has_room=channels.accepts_control,
+            is_busy=is_busy,
+            announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
+            observe=observe,
+        )
+        self.routing = (strategy or self._selected_strategy())(ctx)
+        # Without a tree, this is a null object that never gets a link.
+        self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
+        self.exchange = None if interceptor is None else self._create_exchange(interceptor, order)
+        self.reconciler = self._create_reconciler(reconciler)
+
+        self.components: list[Component] = []
+        self.link_handlers: LinkHandlers = {}
+        self.routed_handlers: RoutedHandlers = {}
+        # These see each message of a tree link before its handler does, and return True to consume the message.
+        self.link_filters: list[Callable[[LinkId, wire.Message], bool]] = []
+        if self.exchange is not None:
+            self.link_filters.append(self.exchange.received)
+        self.add(self.routing, self.parts, self.tree, self.reconciler, self.recovery)
+
+    # ---- construction ----------------------------------------------------------------------------------------------
+    def _create_recovery(self) -> Gossip | None:
+        name = self._endpoint.config.recovery
+        if name == "none":
+            return None
+        ctx = gossip.Context(
+            endpoint=self._endpoint,
+            channels=self._channels,
+            source_router=self._source_router,
+            table=self.table,
+            seen=self.seen,
+            delivery=self,
+            tree_links=self.tree_links,
+            store=self.store,
+        )
+        return RECOVERIES[name](ctx)
+
+    def _selected_strategy(self) -> StrategyFactory:
+        config = self._endpoint.config
+        if config.strategy == "subscription" and "advertised" in config.features():
+            return AdvertisedForwarding
+        if config.is_active("location_tables"):
+            return LocationForwarding
+        return partial(create_strategy, STRATEGIES[config.strategy])
+
+    def _create_exchange(self, interceptor: Interceptor, order: str) -> Exchange:
+        assert isinstance(self.routing, SubscriptionForwarding), "required by config.toml"
+        ctx = exchange.Context(
+            endpoint=self._endpoint,
+            channels=self._channels,
+            interceptor=interceptor,
+            tree=cast(ExchangeableTree, self.tree),  # config.toml refuses any other tree
+            routing=self.routing,
+            table=self.routing.table,
+            listener=self,
+            order=order,
+        )
+        return Exchange(ctx)
+
+    def _create_reconciler(self, variant: ReconcilerFactory | None) -> Reconciler:
+        ctx = reconcile.Context(
+            endpoint=self._endpoint,
+            channels=self._channels,
+            source_router=self._source_router,
+            routing=self.tree_routing,
+            table=self.tree_routing.table,
+        )
+        if "tables" not in self.features or not isinstance(self.tree_routing, SubscriptionForwarding):
+            return Strawman(ctx)  # only adds and removes links
+        name = self._endpoint.config.reconcile
+        create = variant or (Periodic if name == "none" else RECONCILERS[name])
+        if Part not in getattr(create, "__mro__", ()):
+            return create(cast("reconcile.Context[Routing]", ctx))
+        reconciler = self.parts.allocate(create, "reconcile")
+        reconciler.__init__(ctx)
+        return cast(Reconciler, reconciler)
+
+    def optimizer_context(self, costs: optimize.Costs) -> optimize.Context:
+        """Return the collaborators of an optimizer. The core must support planned exchanges."""
+        assert self.exchange is not None
+        return optimize.Context(
+            endpoint=self._endpoint,
+            channels=self._channels,
+            links=self._committed_links,
+            exchanger=self.exchange,
+            costs=costs,
+            table=self.routing.table,
+        )
+
+    def add(self, *components: Component | None) -> None:
+        """Register the components' handlers and hooks. None stands for a component that the settings turn off."""
+        for component in components:
+            if component is not None:
+                self.components.append(component)
+                self.link_handlers.update(component.link_handlers)
+                self.routed_handlers.update(component.routed_handlers)
+
+    def start(self, discovery: Component | None = None) -> None:
+        """Start all components. Neighbor `discovery` starts right after the parts, which add to the beacons."""
+        strategy, parts, *others = self.components
+        strategy.start()
+        parts.start()
+        if discovery is not None:
+            discovery.start()
+        for component in others:
+            component.start()
+
+    # ---- queries ---------------------------------------------------------------------------------------------------
+    def tree_links(self) -> Collection[LinkId]:
+        """Return a live view of the open tree links."""
+        return self.routing.links
+
+    def was_routed(self, event: AnyEvent, published_at: float) -> bool:
+        """Return whether routing or recovery has brought an event, given its publication time (s)."""
+        if self.recovery is not None:
+            return self.recovery.has_received(id_of(event), published_at)
+        return self.seen.has(*key_of(event), published_at)
+
+    # ---- input from the link layer ---------------------------------------------------------------------------------
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """Handle a message from the channel of a tree link."""
+        for consume in self.link_filters:
+            if consume(link, message):
+                return
+        if handler := self.link_handlers.get(type(message)):
+            handler(link, message)
+            return
+        self._endpoint.dropped("misplaced")  # for example, a SUB at a node that forwards all events
+        for component in self.components:
+            component.unhandled_link_message(link)
+
+    def routed_message(self, route: Route, message: wire.Message) -> None:
+        """Handle a message that was relayed along `route` to this node."""
+        if handler := self.routed_handlers.get(type(message)):
+            handler(route, message)
+        else:
+            self._endpoint.dropped("misplaced")
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        """Report a failed channel to its owner: a planned exchange, or the tree."""
+        if self.exchange is None or not self.exchange.link_failed(link):
+            self.tree.link_failed(link, reason)
+
+    # ---- TreeListener and ExchangeListener -------------------------------------------------------------------------
+    def gained(self, link: LinkId) -> None:
+        self._committed_links[link] = None
+        self._record_link("link_gained", link)
+        self._channels.open(link)
+        self.reconciler.gained(link)
+        for component in self.components:
+            component.link_gained(link)
+
+    def lost(self, link: LinkId, reason: str) -> None:
+        self._committed_links.pop(link, None)
+        self._record_link("link_lost", link, reason=reason)
+        self._channels.close(link)
+        self.reconciler.lost(link)
+        if self.exchange is not None:
+            self.exchange.lost(link)
+
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+        self._endpoint.env.record(
+            "link_replaced",
+            reconfiguration_id=str(reconfiguration_id),
+            lost_link=str(lost),
+            new_link=str(new),
+            path=None if path is None else list(path),
+            role=role,
+        )
+        if role in reconcile.NEW_ENDS and path is not None:  # without a path, the link may lead into another tree
+            self.tree_routing.note_repair(new)
+        self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
+
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
+        self._endpoint.env.record("link_abandoned", reconfiguration_id=str(reconfiguration_id))
+        self.reconciler.abandoned(reconfiguration_id)
+
+    def tree_changed(self) -> None:
+        for component in self.components:
+            component.tree_changed()
+
+    def retired(self, link: LinkId) -> None:
+        self._committed_links.pop(link, None)
+        self._record_link("link_lost", link, reason="exchanged")
+
+    def adopted(self, link: LinkId) -> None:
+        self._committed_links[link] = None
+        self._record_link("link_gained", link)
+        for component in self.components:
+            component.link_gained(link)
+
+    def _record_link(self, kind: str, link: LinkId, **fields: object) -> None:
+        self._endpoint.env.record(kind, link=str(link), neighbor=link.other_end(self._endpoint.local.node), **fields)
+
+    # ---- RecoveryDelivery ------------------------------------------------------------------------------------------
+    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
+        self._observe(event, published_at, False)
+        _, clients = self.routing.table.match(event.attributes)
+        return sum(self._delivery.deliver(client, event, published_at) for client in clients)

@@ -1,0 +1,168 @@
+"""The base class of the pull algorithms: event tagging and loss detection.
+
+Source: costa-epidemic-reliability, section 4.2. A gap in a counter, seen in an event or in COUNTERS, adds entries to
+the lost buffer. The next gossip round requests them together (the paper's footnote 6).
+"""
+
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.gossip import Context
+from roamcast.node.gossip.base import MAX_ROUTE, Gossip
+from roamcast.node.gossip.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
+from roamcast.node.gossip.covered import CoveredPatterns
+from roamcast.node.gossip.lost import Loss, LostBuffer
+from roamcast.node.types import LinkId, Route, is_valid_route_record
+from roamcast.node.wire.events import AnyEvent
+
+MAX_LOSS_BURST = 1024  # losses detected at one instant; later numbers reveal the remaining gaps
+
+
+class Pull(Gossip):
+    records_routes = False  # whether events record the brokers that they visit
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.lost = LostBuffer(self._config.lost_patience, self._env.now)
+        self._published = PublisherCounters(self._config.cache_lifetime, self._env.now)
+        self._latest = CounterTable(self._env.now)  # all patterns, for announcements
+        self._expected = CounterTable(self._env.now)  # local patterns, for loss detection
+        self._burst_size = 0
+        self._burst_at = 0.0
+        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self._published.withdraw)
+        self._announcer = CounterAnnouncer(ctx, self._covered.links_for, self._latest)
+        self.link_handlers |= {wire.Counters: self._counters_received}
+        self.link_handlers |= self._covered.link_handlers
+
+    def start(self) -> None:
+        super().start()
+        self._covered.start()
+
+    def _pattern(self, key: bytes) -> Filter | None:
+        pattern = self._covered.get(key)
+        return super()._pattern(key) if pattern is None else pattern
+
+    # ---- events ----
+    def process_event(
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
+        # A roaming device's events stay untagged, because its next broker could not continue the counters.
+        if in_link is None and event.source == self._local:
+            event = self._tag(event)
+        elif type(event) is wire.TaggedEvent:
+            if event.route:
+                event = event._replace(route=self._extend_route(event, in_link))
+            time = self._env.now() if published_at is None else published_at
+            for key, number in event.counters:
+                for counters in (self._latest, self._expected):
+                    counters.rewind_if_forged((key, event.source, event.epoch), number, time)
+            self.lost.resolve(tags_of(event))
+            self._update_counters(event, in_link)
+        return super().process_event(event, in_link, clients, published_at)
+
+    def _tag(self, event: AnyEvent) -> wire.TaggedEvent:
+        """Return the event with a sequence number for each matching pattern of a remote subscriber."""
+        matching = self._table.matching(event.attributes)
+        remote = [key for key in matching if any(type(hop) is LinkId for hop in self._table.hops_of(key))]
+        patterns = sorted(self._covered.matching(event.attributes).union(remote))
+        counters = self._published.count(event.sequence, event.attributes, patterns)
+        for key, number in counters:
+            self._update_latest((key, event.source, event.epoch), number, None)
+        return wire.TaggedEvent(*event[:7] + (counters, (self._local,) if self.records_routes else ()) + event[7:])
+
+    def _extend_route(self, event: wire.TaggedEvent, in_link: LinkId | None) -> Route:
+        """Return the event's route including this broker, or an empty route if it is invalid or too long."""
+        if in_link is None:  # a planned exchange has removed the link
+            return ()
+        route = (*event.route, self._local)
+        sender = in_link.other_end(self._local)
+        if route[0] != event.source or not is_valid_route_record(event.route, self._local, sender):
+            self._endpoint.dropped("bad_route")
+        elif len(route) <= MAX_ROUTE:
+            self._learn_route(route)
+            return route
+        return ()
+
+    def _learn_route(self, route: Route) -> None:
+        """Note a route from a publisher to this broker."""
+
+    # ---- loss detection ----
+    def _update_counters(self, event: wire.TaggedEvent, in_link: LinkId | None) -> None:
+        for key, number in event.counters:
+            counter = key, event.source, event.epoch
+            self._update_latest(counter, number, in_link)
+            self._detect_losses(counter, number, received=True)
+
+    def _update_latest(self, counter: CounterId, number: int, in_link: LinkId | None) -> None:
+        # With retransmission, the event itself is certain to carry the number to the subscribed links.
+        if self._latest.update(counter, number) is not None and not self._config.retransmission:
+            self._announcer.announce(counter, in_link, intervals=1.0)
+
+    def _counters_received(self, link: LinkId, message: wire.Counters) -> None:
+        if not self._accept(link.other_end(self._local)):
+            return
+        for key, rows in message.latest:
+            for source, epoch, number in rows:
+                counter = key, source, epoch
+                if source != self._local and self._latest.update(counter, number) is not None:
+                    self._announcer.announce(counter, link)
+                    self._detect_losses(counter, number, received=False)
+
+    def _detect_losses(self, counter: CounterId, number: int, received: bool) -> None:
+        """Add the gap before `number` to the lost buffer, and `number` itself unless its event was `received`."""
+        if (now := self._env.now()) != self._burst_at:
+            self._burst_size = 0
+            self._burst_at = now
+        if self._burst_size >= MAX_LOSS_BURST or not self._table.is_local(counter[0]):
+            return
+        is_baseline = self._expected.get(counter) is None
+        gap = self._expected.update(counter, number)
+        if is_baseline or gap is None:
+            return
+        missed = list(gap)
+        if not received:
+            missed.append(number)
+        for missing in missed:
+            self.lost.add((*counter, missing))
+            self._burst_size += 1
+            self._reset_backoff()
+
+    def _resolve_loss(self, event: AnyEvent) -> Loss | None:
+        if type(event) is not wire.TaggedEvent or (loss := self.lost.resolve(tags_of(event))) is None:
+            return None
+        for key, number in event.counters:
+            counter = key, event.source, event.epoch
+            # A recovered event is not forwarded, so the other subscribers learn its numbers only from COUNTERS.
+            if self._latest.update(counter, number) is not None:
+                self._announcer.announce(counter, None)
+            self._detect_losses(counter, number, received=True)
+        self._reset_backoff()
+        return loss
+
+    # ---- subscriptions ----
+    def link_subscribed(self, link: LinkId, key: bytes) -> None:
+        self._covered.entry_added(key)
+        for pattern in (key, *self._covered.covered_by(key)):
+            self._send_baseline(link, pattern)
+
+    def link_unsubscribed(self, pattern: Filter) -> None:
+        self._published.withdraw(pattern)
+
+    def client_subscribed(self, key: bytes) -> None:
+        """Take the numbers known here as the baseline, because no neighbor will repeat them."""
+        self._covered.entry_added(key)
+        for counter in self._latest.of_pattern(key):
+            if self._expected.get(counter) is None:
+                self._expected.update(counter, self._latest.get(counter) or 0)
+
+    def client_unsubscribed(self, key: bytes) -> None:
+        self._expected.remove_pattern(key)
+        self.lost.remove_pattern(key)
+
+    def _covered_pattern_added(self, key: bytes) -> None:
+        for link in self._covered.links_for(key):
+            self._send_baseline(link, key)
+
+    def _send_baseline(self, link: LinkId, key: bytes) -> None:
+        """Announce all counters of a pattern, including this node's own."""
+        self._latest.update((key, *self._endpoint.local), self._published.current(key))
+        self._announcer.announce_pattern(link, key)

@@ -1,1 +1,0 @@
-"""Authentication: group keys, replay protection and signed events."""

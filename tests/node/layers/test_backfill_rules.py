@@ -1,0 +1,110 @@
+"""Which stored events a link is offered, and when. Times are in seconds."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.layers.backfill import LARGE_EVENT_BYTES, OFFER_TIMEOUT, TRANSFER_TIME, Backfill
+from roamcast.node.types import LinkId
+from tests.node.support.client_world import event_store
+from tests.node.support.recovery.budget_nodes import BudgetNode
+
+FIRST, SECOND = LinkId(0, 1, 1), LinkId(0, 2, 1)
+EVERYTHING = [parse("*")]
+
+
+class Sender(BudgetNode):
+    """Implements `Channels`. `offers` has the link and the sequence numbers of each offer."""
+
+    def __init__(self):
+        super().__init__()
+        self.offers = []
+        self.forwarded = []  # sequence numbers and publication times
+        self.store = event_store(self.env)
+        self.backfill = Backfill(self.env, self.store, self.budget, self, 120.0, self._forward)
+
+    def send(self, links, offer):
+        self.offers += [(link, [sequence for _, _, sequence, _ in offer.events]) for link in links]
+
+    def _forward(self, event, in_link, links, published_at):
+        self.forwarded.append((event.sequence, published_at))
+
+    def route(self, sequence, size=0, published_at=None, in_link=None, links=()):
+        self.backfill.add(self.event(sequence, size).message, published_at, in_link, list(links))
+
+
+@pytest.fixture
+def sender():
+    return Sender()
+
+
+def test_each_link_is_offered_what_has_not_crossed_it_even_if_both_wait_for_the_budget(sender):
+    sender.route(1, in_link=FIRST)
+    sender.route(2, links=[SECOND])
+    sender.route(3)
+    sender.budget.charge(1.0)
+    for link in (FIRST, SECOND, FIRST):
+        sender.backfill.start(link, EVERYTHING, 0.0)
+    assert sender.offers == []
+    sender.run(10)
+    assert sender.offers == [(FIRST, [2, 3]), (SECOND, [1, 3])]
+
+
+def test_a_late_event_is_offered_by_its_arrival_and_sent_with_its_publication(sender):
+    start = sender.time
+    sender.route(1)
+    sender.run(5)
+    sender.route(2, published_at=start - 90)
+    sender.route(3)
+    sender.route(4)
+    sender.run(50)
+    sender.backfill.start(FIRST, EVERYTHING, start + 1)
+    sender.backfill.request_received(FIRST, wire.EventRequest(0b101))
+    assert sender.offers == [(FIRST, [2, 3, 4])]
+    assert sender.forwarded == [(2, start - 90), (4, start + 5)]
+
+
+@pytest.mark.parametrize(("age", "offers"), [(TRANSFER_TIME - 1, [(FIRST, [2])]), (TRANSFER_TIME + 1, [])])
+def test_a_large_event_from_before_the_outage_is_offered_because_it_may_still_have_been_under_way(sender, age, offers):
+    sender.route(1)
+    sender.route(2, size=LARGE_EVENT_BYTES)
+    sender.run(age)
+    sender.backfill.start(FIRST, EVERYTHING, sender.time)
+    assert sender.offers == offers
+
+
+def test_an_unanswered_offer_holds_up_the_next_but_not_for_ever(sender):
+    for sequence, wait in enumerate([0, OFFER_TIMEOUT - 1, 2], 1):
+        sender.run(wait)
+        sender.route(sequence)
+        sender.backfill.start(FIRST, EVERYTHING, 0.0)
+    assert sender.offers == [(FIRST, [1]), (FIRST, [2, 3])]
+
+
+def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(sender):
+    for sequence in (1, 2, 3):
+        sender.route(sequence)
+        sender.backfill.start(FIRST, EVERYTHING, 0.0)
+    sender.store.remove((7, 1, 2))
+    sender.backfill.request_received(FIRST, wire.EventRequest(0))
+    assert sender.offers == [(FIRST, [1]), (FIRST, [3])]
+    assert [record["skipped"] for record in sender.records if record["kind"] == "backfilled"] == [1]
+
+
+@pytest.mark.parametrize(("wait", "offers"), [(119, [(FIRST, [1])]), (121, [])])
+def test_a_late_event_stays_for_the_window_after_its_arrival(sender, wait, offers):
+    sender.route(1, published_at=sender.time - 90)
+    sender.run(wait)
+    sender.backfill.start(FIRST, EVERYTHING, 0.0)
+    assert sender.offers == offers
+
+
+def test_an_offer_names_each_events_version_and_the_record_only_the_wanted_ones(sender):
+    offers = []
+    sender.send = lambda links, offer: offers.append(offer)
+    for sequence in (3, 4, 5):
+        sender.backfill.add(wire.Event(7, 2, sequence, sequence + 0.5, 1, {}, b""), None, None, [])
+    sender.backfill.start(SECOND, EVERYTHING, 0.0, only=lambda event: event.sequence != 4)
+    sender.backfill.request_received(SECOND, wire.EventRequest(0b10))
+    assert offers == [wire.BackfillOffer(((7, 2, 3, 3.5), (7, 2, 5, 5.5)))]
+    assert [(one["link"], one["events"], one["skipped"]) for one in sender.records] == [(str(SECOND), ["7.2.5"], 0)]
