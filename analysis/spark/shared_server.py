@@ -87,7 +87,7 @@ def borrow(cores: int | None) -> SparkSession | None:
         lease.files.mkdir(exist_ok=True)  # or the settings would name another folder for Java's libraries
         settings = launch.local_settings(temporary=str(lease.files)) | SETTINGS
         settings[_JAVA_OPTIONS] += " " + shlex.quote(f"-Duser.dir={os.getcwd()}")  # for a file that a query names
-        circumstances = _circumstances(settings)
+        circumstances = _circumstances()
         lease.take_over(circumstances, server_lease.idle_seconds())
         current = connect(*_reuse_or_start(lease, settings))
     except Exception:  # such as an outdated gRPC; if Spark cannot start at all, the embedded one says why
@@ -98,9 +98,13 @@ def borrow(cores: int | None) -> SparkSession | None:
     return current
 
 
-def _circumstances(settings: dict[str, str]) -> str:
-    """Return a digest of all that would be different in a server that this process started."""
-    return hashlib.sha256(ascii([settings, _code(), _inherited()]).encode()).hexdigest()
+def _circumstances() -> str:
+    """Return a digest of all that would be different in a server that this process started.
+
+    Spark's settings follow from these, except for the class archive. That only speeds up a start, and appears during
+    a new user's first commands.
+    """
+    return hashlib.sha256(ascii([_code(), _inherited()]).encode()).hexdigest()
 
 
 def _code() -> list[object]:

@@ -241,15 +241,15 @@ def test_doctor_shows_and_stops_the_server(user):
 
 def test_the_circumstances_follow_the_folder_the_mask_and_the_build(tmp_path, monkeypatch):
     monkeypatch.setattr(shared_server.compiled, "BUILD", tmp_path)
-    seen = [shared_server._circumstances({})]
-    assert shared_server._circumstances({}) == seen[0]
+    seen = [shared_server._circumstances()]
+    assert shared_server._circumstances() == seen[0]
     monkeypatch.chdir(tmp_path)
-    seen.append(shared_server._circumstances({}))
+    seen.append(shared_server._circumstances())
     (tmp_path / "index.json").touch()
-    seen.append(shared_server._circumstances({}))
+    seen.append(shared_server._circumstances())
     mask = os.umask(0o137)
     try:
-        seen.append(shared_server._circumstances({}))
+        seen.append(shared_server._circumstances())
     finally:
         os.umask(mask)
     assert len(set(seen)) == len(seen)
@@ -292,7 +292,6 @@ def unhindered(tmp_path, monkeypatch):
         "current": None,
         "Lease": lambda folder: lease,
         "processors": lambda: 4,
-        "_circumstances": lambda settings: settings["spark.authenticate"],
         "_reuse_or_start": lambda lease, settings: (1234, "token"),
         "connect": mock.Mock(),
     }.items():
@@ -325,7 +324,17 @@ def test_a_borrowed_server_is_handed_back_at_the_exit_unless_the_command_has_lef
     server_lease.is_reusable = is_reusable
     function, *arguments = shared_server.atexit.register.call_args.args
     function(*arguments)
-    assert unhindered.mock_calls == [mock.call.take_over("true", 120), *[mock.call.hand_back("true")] * is_reusable]
+    digest = shared_server._circumstances()
+    assert unhindered.mock_calls == [mock.call.take_over(digest, 120), *[mock.call.hand_back(digest)] * is_reusable]
+
+
+def test_the_server_stays_when_the_launcher_has_finished_the_class_archive(unhindered, monkeypatch, tmp_path):
+    monkeypatch.setattr(shared_server.launch, "CLASS_ARCHIVE", tmp_path / "java.jsa")
+    shared_server.borrow(None)
+    (tmp_path / "java.jsa").touch()
+    shared_server.borrow(None)
+    before, after = unhindered.take_over.call_args_list
+    assert before == after
 
 
 def test_a_server_that_does_not_answer_is_stopped_and_released(unhindered):
