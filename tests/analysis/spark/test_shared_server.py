@@ -287,7 +287,7 @@ def unhindered(tmp_path, monkeypatch):
         "host_setup.is_nameless": lambda: False,
         "embedded_environment.bundled_spark_home": lambda: tmp_path,
         "requirements.has_connect_client": lambda: True,
-        "shutil.which": str,
+        "shutil.which": lambda name, path=None: name,
         "atexit": mock.Mock(),
         "current": None,
         "Lease": lambda folder: lease,
