@@ -5,11 +5,19 @@ Welch's test. Holm's correction covers all metrics of all comparisons that are m
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from roamcast.analysis.comparison.confidence import CONFIDENCE, Difference, Estimate, difference, estimate, holm
+from roamcast.analysis.comparison.confidence import (
+    CONFIDENCE,
+    Difference,
+    Estimate,
+    Repetition,
+    difference,
+    estimate,
+    holm,
+)
 from roamcast.analysis.comparison.groups import (
     HASH_KEYS,
     RunGroup,
@@ -70,6 +78,7 @@ class Comparison:
     paired: bool
     rows: list[MetricDifference]
     test_count: int = 0  # of the whole family, for Holm's correction
+    trend_key: str = ""  # if set, the groups are the ends of this key's values, and the rows those of a fitted line
 
     @property
     def test(self) -> str | None:
@@ -101,11 +110,12 @@ def _default_keys(runs: Runs) -> list[str]:
         return ["run.world"]
     if all(run.has_label for run in runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
         return ["label"]
-    protocols = [key for key in factors(runs) if _selects_protocol(runs, key)]
+    protocols = [key for key in factors(runs) if selects_protocol(runs, key)]
     return protocols if _varies_at_every_point(runs, protocols) else []
 
 
-def _selects_protocol(runs: Runs, key: str) -> bool:
+def selects_protocol(runs: Runs, key: str) -> bool:
+    """Return whether a key chooses among protocols, or switches one."""
     is_choice = all(isinstance(run.value(key), str | bool | None) for run in runs)
     return is_choice and key.startswith(("node.", "middleware."))
 
@@ -174,7 +184,14 @@ def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]
         is_complete = shared == {*left.repetitions, *right.repetitions}
         # The settings of a study have the same repetitions, except for failed runs.
         paired = is_complete or (bool(left.runs[0].setting) and len(shared) > 1)
-        comparisons.append(Comparison(left, right, paired, list(_differences(left, right, paired, metrics))))
+        samples = [(metric, left.values(metric.key), right.values(metric.key)) for metric in metrics]
+        rows = [metric_difference(metric, a, b, paired) for metric, a, b in samples if a or b]
+        comparisons.append(Comparison(left, right, paired, rows))
+    return corrected(comparisons)
+
+
+def corrected(comparisons: Sequence[Comparison]) -> list[Comparison]:
+    """Return the comparisons with Holm's correction for all their tests, which settles their verdicts."""
     p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
     test_count = sum(not math.isnan(p) for p in p_values)
     adjusted = iter(p_values)
@@ -184,6 +201,11 @@ def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]
         )
         for comparison in comparisons
     ]
+
+
+def tested_metrics(comparisons: Sequence[Comparison]) -> list[Metric]:
+    """Return the metrics for which some setting has a value."""
+    return list({row.metric.key: row.metric for comparison in comparisons for row in comparison.rows}.values())
 
 
 def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
@@ -206,15 +228,13 @@ def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
     return [*main, *map(require_metric, following_keys(group.runs)), *of_plugins]
 
 
-def _differences(
-    left: RunGroup, right: RunGroup, paired: bool, metrics: Sequence[Metric]
-) -> Iterator[MetricDifference]:
-    for metric in metrics:
-        a, b = left.values(metric.key), right.values(metric.key)
-        shared = a.keys() & b.keys()
-        if not a and not b:
-            continue
-        if paired and shared:  # the means must cover the same seeds as their difference
-            a, b = ({seed: sample[seed] for seed in sorted(shared)} for sample in (a, b))
-        runs = len(shared) if paired else min(len(a), len(b))
-        yield MetricDifference(metric, estimate(a.values()), estimate(b.values()), difference(a, b, paired), runs)
+def metric_difference(
+    metric: Metric, left: Mapping[Repetition, float], right: Mapping[Repetition, float], paired: bool
+) -> MetricDifference:
+    """Return the difference of a metric's values, without Holm's correction."""
+    shared = left.keys() & right.keys()
+    if paired and shared:  # the means must cover the same seeds as their difference
+        left, right = ({seed: sample[seed] for seed in sorted(shared)} for sample in (left, right))
+    runs = len(shared) if paired else min(len(left), len(right))
+    means = estimate(left.values()), estimate(right.values())
+    return MetricDifference(metric, *means, difference(left, right, paired), runs)

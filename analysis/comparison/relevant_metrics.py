@@ -12,6 +12,8 @@ MAIN_METRICS = (
     "routing_load",
     "bytes_per_delivery",
 )
+# The short table of results has these, where they were tested.
+BRIEF_METRICS = ("ratio", "ratio_all", "latency_mean", "airtime_per_delivery")
 # These metrics matter whenever hosts go down.
 CHURN_METRICS = ("ratio_all", "latency_all_p95", "availability")
 # A comparison gets these metrics if its settings differ in a key that begins with one of these prefixes.

@@ -91,10 +91,11 @@ def run(args: Arguments) -> int:
             master=args.master,
             remote=args.remote,
         )
-    return _print_outcome(study, results)
+    return print_outcome(study, results)
 
 
-def _print_outcome(study: Study, results: SweepResults) -> int:
+def print_outcome(study: Study, results: SweepResults) -> int:
+    """Print what a sweep did, its problems, its results and its files. Return the exit code."""
     from roamcast.analysis.definitions.registry import SAFETY
     from roamcast.experiments.studies.study import ineffective_keys
 
@@ -128,6 +129,8 @@ def _print_outcome(study: Study, results: SweepResults) -> int:
     _print_first("warning", warnings, "notes")
     for warning in ineffective_keys(outcome.table):
         warn(warning)
+    if findings := results.brief():
+        print(f"\n{findings}\n")
     print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(outcome.table.rows)} rows; columns.csv has units)")
     if results.runs:
         print(f"Report: {results.report}")

@@ -54,7 +54,7 @@ class Page(NamedTuple):
     figures: list[Figure]
     table: Table
     losses: Table | None = None
-    findings: Sequence[str] = ()
+    findings: Table | None = None
 
 
 def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[str], path: Path) -> None:

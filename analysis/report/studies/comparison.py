@@ -3,27 +3,27 @@
 import html
 import json
 import math
-import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
 
-from roamcast.analysis.comparison.compare import Comparison, MetricDifference
+from roamcast.analysis.comparison.compare import Comparison, MetricDifference, tested_metrics
 from roamcast.analysis.comparison.confidence import CONFIDENCE, estimate
+from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS
 from roamcast.analysis.definitions.registry import Metric
 from roamcast.analysis.report import export_rows, means, out_file
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.studies import comparison_table
+from roamcast.analysis.report.studies.comparison_table import as_text
 from roamcast.analysis.report.text import notes_cell
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
 from roamcast.util import csv_export
 
 FORMATS = (*means.FORMATS, ".tex")
-PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.
 
 
 @dataclass(frozen=True, repr=False)
@@ -34,11 +34,17 @@ class ComparisonReport:
     diagnostics: Sequence[Diagnostic]
     styles: RunStyles
     failed: Sequence[str] = ()  # a line for each run that is left out
+    trend_comparisons: Sequence[Comparison] = ()
 
     def __repr__(self) -> str:
-        width = shutil.get_terminal_size((PIPE_WIDTH, 0)).columns
-        table = comparison_table.as_text(comparison_table.build(self.comparisons), width)
-        return "\n".join([table, *(one_line(item.format()) for item in self.diagnostics)])
+        return "\n".join([as_text(self._table()), *(one_line(item.format()) for item in self.diagnostics)])
+
+    def brief(self) -> str:
+        """Return the short table with which `sweep` ends: the differences in a few metrics, with the same verdicts."""
+        return as_text(self._table(BRIEF_METRICS))
+
+    def _table(self, brief: Sequence[str] = ()) -> comparison_table.Table:
+        return comparison_table.build(self.comparisons, self.trend_comparisons, brief)
 
     def _repr_html_(self) -> str:
         return f'<pre style="white-space: pre">{html.escape(repr(self))}</pre>'
@@ -61,11 +67,11 @@ class ComparisonReport:
 
         `of` is the baseline's label and `left` its mean; `and` and `right` are those of the other group.
         """
-        return pd.DataFrame(
-            {"of": comparison.left.label, "and": comparison.right.label} | _record(row)
-            for comparison in self.comparisons
-            for row in comparison.rows
-        )
+        return pd.DataFrame(_records(self.comparisons))
+
+    def trends(self) -> pd.DataFrame:
+        """Return the same for each trend over a numeric key (`over`). `left` and `right` are the fitted line's ends."""
+        return pd.DataFrame(_records(self.trend_comparisons))
 
     def to_latex(self) -> str:
         """Return a `tabular` for the package booktabs, with the tests and warnings as comments."""
@@ -78,7 +84,8 @@ class ComparisonReport:
         if path.suffix == ".html":
             from roamcast.analysis.report.studies import study_report
 
-            study_report.write(self.comparisons, self.diagnostics, self.styles, self.failed, path)
+            tables = self._table(BRIEF_METRICS), self._table()
+            study_report.write(self.comparisons, *tables, self.diagnostics, self.styles, self.failed, path)
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":
@@ -89,7 +96,7 @@ class ComparisonReport:
             out_file.write_text(path, csv_export.from_frame(table))
 
     def _rows(self) -> list[dict[str, Any]]:
-        metrics = comparison_table.metrics(self.comparisons)
+        metrics = tested_metrics(self.comparisons)
         rows = []
         for block in comparison_table.blocks(self.comparisons):
             for setting in block:
@@ -109,8 +116,16 @@ class ComparisonReport:
             "valid": self.valid,
             "table": list(map(export_rows.without_nan, self._rows())),
             "comparisons": list(map(_describe, self.comparisons)),
+            "trends": list(_records(self.trend_comparisons)),
             "notes": list(map(str, self.diagnostics)),
         }
+
+
+def _records(comparisons: Sequence[Comparison]) -> Iterator[dict[str, Any]]:
+    for comparison in comparisons:
+        over = {"over": comparison.trend_key} if comparison.trend_key else {}
+        for row in comparison.rows:
+            yield over | {"of": comparison.left.label, "and": comparison.right.label} | _record(row)
 
 
 def _columns(setting: comparison_table.Setting, metric: Metric) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 import math
 import re
+import shutil
 import textwrap
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
@@ -16,6 +17,7 @@ from roamcast.analysis.report.studies import key_labels
 from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, format_seconds, has_observed_bound
 from roamcast.topologies.scenario.errors import one_line
 
+PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.
 MAX_KEYS = 6  # The notes name this many of the keys in which settings differ.
 MAX_LISTED_SEEDS = 6  # A longer range of seeds is given by its ends.
 MAX_COLUMNS = 12  # More metrics than this become the rows of the table, and the settings its columns.
@@ -107,34 +109,41 @@ def blocks(comparisons: Sequence[Comparison]) -> list[list[Setting]]:
     return list(by_baseline.values())
 
 
-def metrics(comparisons: Sequence[Comparison]) -> list[Metric]:
-    """Return the metrics for which some setting has a value."""
-    return list({row.metric.key: row.metric for comparison in comparisons for row in comparison.rows}.values())
+def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), brief: Sequence[str] = ()) -> Table:
+    """Return a row per setting and trend, and a column per metric. A single pair also gets a row with its differences.
 
-
-def build(comparisons: Sequence[Comparison]) -> Table:
-    """Return a row per setting and a column per metric. A single pair also gets a row with its differences."""
+    With `brief`, the table has only these metrics, and gives differences in place of all means but the baselines'.
+    """
     settings = blocks(comparisons)
     groups = [setting.group for block in settings for setting in block]
-    columns = [_Column(metric, groups) for metric in metrics(comparisons)]
+    columns = [
+        Column(metric, groups) for metric in compare.tested_metrics(comparisons) if not brief or metric.key in brief
+    ]
     headings = [column.heading for column in columns]
     runs = [run for group in groups for run in group.runs]
     keys = _key_columns(settings)
 
     def row(setting: Setting) -> Row:
-        cells = [column.mean(setting) for column in columns]
+        cells = [
+            column.difference(setting) if brief and setting.comparison else column.mean(setting) for column in columns
+        ]
         values = [key_labels.value_text(setting.group.runs[0], key, runs) for key in keys]
         return Row(setting.group.label, cells, values)
 
+    def trend_row(trend: Comparison) -> Row:
+        cells = [column.difference(Setting(trend.right, trend)) for column in columns]
+        return Row(key_labels.trend_name(trend, runs), cells)
+
     rows = [list(map(row, block)) for block in settings]
-    if len(comparisons) == 1:
-        compared = settings[0][1]
-        differences = [column.difference(compared) for column in columns]
+    if len(comparisons) == 1 and not brief:
+        differences = [column.difference(settings[0][1])._replace(mark="") for column in columns]
         rows[0].append(Row("difference", differences))
+    if trends:
+        rows.append(list(map(trend_row, trends)))
+    notes = list(_notes(comparisons, trends, rows, is_brief=bool(brief)))
     if len(columns) > MAX_COLUMNS:
         headings, rows = _transpose(headings, rows)
         keys = []
-    notes = list(_notes(comparisons))
     key_headings = [key_labels.heading(key) for key in keys]
     return Table(title(groups), headings, rows, notes, key_headings)
 
@@ -159,10 +168,10 @@ def _key_columns(settings: Sequence[Sequence[Setting]]) -> list[str]:
     return sorted(keys, key=lambda key: any(len(partition(block, [key])) > 1 for block in first_runs))
 
 
-def as_text(table: Table, width: int) -> str:
-    """Return the table with its title and notes. If it exceeds `width` characters, intervals get their own lines."""
+def as_text(table: Table, width: int = 0) -> str:
+    """Return the table with its title and notes. Beyond `width`, or the terminal's, intervals get their own lines."""
     lines = _text_lines(table, stacked=False)
-    if max(map(len, lines)) > width:
+    if max(map(len, lines)) > (width or shutil.get_terminal_size((PIPE_WIDTH, 0)).columns):
         lines = _text_lines(table, stacked=True)
     return "\n".join(map(one_line, [table.title, "", *lines, "", *table.notes]))
 
@@ -192,7 +201,7 @@ def as_latex(table: Table) -> str:
     return "\n".join([*lines, r"\bottomrule", r"\end{tabular}", ""])
 
 
-class _Column:
+class Column:
     """Formats one metric in the same unit for all settings."""
 
     def __init__(self, metric: Metric, groups: Sequence[RunGroup]) -> None:
@@ -212,8 +221,7 @@ class _Column:
         text = format_mean(mean, self._metric.form, lambda value: self._number(value, mean.mean))
         value, _, interval = text.partition(" ")
         interval = (interval if mean.runs > 1 else "") + _coverage(mean.runs, len(setting.group.repetitions))
-        row = setting.difference(self._metric)
-        return Cell(value, interval.strip(), _MARKS[row.verdict][0] if row and row.verdict in _MARKS else "")
+        return Cell(value, interval.strip(), _mark(setting.difference(self._metric)))
 
     def difference(self, setting: Setting) -> Cell:
         row = setting.difference(self._metric)
@@ -221,7 +229,8 @@ class _Column:
             return Cell("-")
         scale = max(abs(row.left.mean), abs(row.right.mean))
         mean, low, high = (self._number(value, scale) for value in change[:3])
-        return Cell(f"+{mean}" if change.mean > 0 else mean, f"[{low}, {high}]" if change.high > change.low else "")
+        interval = f"[{low}, {high}]" if change.high > change.low else ""
+        return Cell(f"+{mean}" if change.mean > 0 else mean, interval, _mark(row))
 
     def _number(self, value: float, scale: float) -> str:
         """Return a value with the decimals that give `scale` three significant digits, or one for a percentage."""
@@ -233,6 +242,10 @@ class _Column:
         else:
             digits = min(4, max(0, 2 - math.floor(math.log10(scale))))
         return f"{round(value * self._factor, digits) + 0.0:,.{digits}f}"
+
+
+def _mark(row: MetricDifference | None) -> str:
+    return _MARKS[row.verdict][0] if row and row.verdict in _MARKS else ""
 
 
 def _coverage(runs: int, total: int) -> str:
@@ -265,9 +278,12 @@ def format_seeds(seeds: Sequence[int]) -> str:
     return ", ".join(map(str, ordered))
 
 
-def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
+def _notes(
+    comparisons: Sequence[Comparison], trends: Sequence[Comparison], rows: Sequence[Sequence[Row]], is_brief: bool
+) -> Iterator[str]:
     """Yield the keys in which the settings differ, the test, and the legend of the verdicts that occur."""
-    yield _differences_note(comparisons)
+    if not is_brief:
+        yield _differences_note(comparisons)
     runs = [run for comparison in comparisons for run in (*comparison.left.runs, *comparison.right.runs)]
     if errors := [run.metrics["clock_error"] for run in runs if run.metrics.get("clock_error", 0) > 0]:
         yield f"The latencies of real devices have a clock error of ± {format_seconds(max(errors))}."
@@ -285,12 +301,12 @@ def _notes(comparisons: Sequence[Comparison]) -> Iterator[str]:
     test_count = comparisons[0].test_count
     if test_count > 1:
         method += f", Holm's correction for {test_count} tests"
-    yield f"Compared with {baseline} ({method}):"
+    if trends:
+        yield f"A trend is the change along a fitted line (Holm's correction for {trends[0].test_count} tests)."
+    yield f"{'Differences from' if is_brief else 'Compared with'} {baseline} ({method}):"
 
-    verdicts = {row.verdict for comparison in comparisons for row in comparison.rows}
-    for verdict, (mark, legend) in _MARKS.items():
-        if verdict in verdicts:
-            yield f"  {mark} {legend}"
+    marks = {cell.mark for block in rows for row in block for cell in row.cells}
+    yield from (f"  {mark} {legend}" for mark, legend in _MARKS.values() if mark in marks)
 
     shared = _unpaired_shared_seeds(comparisons)
     if len(shared) > 1:

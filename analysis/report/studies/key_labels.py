@@ -4,7 +4,9 @@ import math
 import re
 from collections.abc import Sequence
 
+from roamcast.analysis.comparison.compare import Comparison
 from roamcast.analysis.comparison.groups import HASH_KEYS, Runs, describe_value, factors, group_runs, spellings
+from roamcast.analysis.comparison.trends import line_keys
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary
 from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.file_names import NO_CHURN
@@ -71,6 +73,14 @@ def group_names(runs: Runs, keys: Sequence[str]) -> dict[str, str]:
             names[group.label] = group.label
     is_unique = len(set(names.values())) == len(names)
     return names if is_unique else {label: label for label in names}
+
+
+def trend_name(trend: Comparison, runs: Runs) -> str:
+    """Return a text such as "trend, pause time (s) 0 to 120: AODV"."""
+    key = trend.trend_key
+    first, last = (value_text(group.runs[0], key, runs) for group in (trend.left, trend.right))
+    line = ", ".join(_assignment(trend.left.runs[0], other, runs) for other in line_keys(runs, key))
+    return f"trend, {heading(key)} {first} to {last}: {line}".removesuffix(": ")
 
 
 def _assignment(run: RunSummary, key: str, runs: Runs) -> str:

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import islice
 from pathlib import Path
 
 from roamcast.analysis.comparison.compare import Comparison
@@ -14,12 +13,11 @@ from roamcast.analysis.definitions.registry import Metric, require_metric
 from roamcast.analysis.report import charts, line_styles
 from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
-from roamcast.analysis.report.studies import axes, best_settings, combined, comparison_table, key_labels
+from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels
 from roamcast.analysis.report.studies.combined import Figure, Row, Table
 from roamcast.diagnostics import Diagnostic
 
 HEADLINE_METRICS = ("ratio", "ratio_all", "ratio_to_bound", "latency_mean", "airtime_per_delivery")
-RANKED_METRICS = ("ratio", "ratio_all", "latency_mean", "airtime_per_delivery")
 # The chart of delivery over time has a line for each run, and is legible with up to this many settings.
 MAX_SETTINGS_OVER_TIME = 3
 # More lines than one figure can hold are divided into figures of this many.
@@ -28,6 +26,8 @@ LINES_PER_PART = 6
 
 def write(
     comparisons: Sequence[Comparison],
+    brief: comparison_table.Table,
+    full: comparison_table.Table,
     diagnostics: Sequence[Diagnostic],
     styles: line_styles.RunStyles,
     failed: Sequence[str],
@@ -37,12 +37,6 @@ def write(
     groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
     runs = [run for group in groups for run in group.runs]
     named = _with_printed_labels(groups, runs)
-    table = comparison_table.build(comparisons)
-    blocks: list[list[Row]] = []
-    for block in table.blocks:
-        blocks.append([[*names, *cells] for names, cells in table.labelled_rows(block)])
-    headings = table.label_headings()
-    tests = Table("Comparison", [*headings, *table.headings], blocks, table.notes, len(headings))
     figures = list(_figures(named, runs, styles))
     if len(named) <= MAX_SETTINGS_OVER_TIME:
         figures += combined.delivery_over_time(named, styles)
@@ -51,19 +45,17 @@ def write(
         title=name,
         subtitle=f"{len(groups)} settings, {len(runs)} runs: {repetitions}",
         figures=figures,
-        table=tests,
+        table=_with_key_columns("Comparison", full),
         losses=_loss_table(named),
-        findings=_findings(comparisons, named),
+        findings=_with_key_columns("Results", brief) if brief.headings else None,
     )
     combined.write_page(page, named, diagnostics, failed, path)
 
 
-def _findings(comparisons: Sequence[Comparison], named: Sequence[RunGroup]) -> list[str]:
-    """Return a sentence on the best settings for each headline metric. `named` has the groups of all blocks."""
-    remaining = iter(named)
-    blocks = [list(islice(remaining, len(block))) for block in comparison_table.blocks(comparisons)]
-    metrics = combined.shown_metrics(RANKED_METRICS, named)
-    return [best_settings.describe(metric, blocks) for metric in metrics]
+def _with_key_columns(title: str, table: comparison_table.Table) -> Table:
+    blocks: list[list[Row]] = [[[*names, *cells] for names, cells in table.labelled_rows(one)] for one in table.blocks]
+    headings = table.label_headings()
+    return Table(title, [*headings, *table.headings], blocks, table.notes, len(headings))
 
 
 def _with_printed_labels(groups: Sequence[RunGroup], runs: Runs) -> list[RunGroup]:

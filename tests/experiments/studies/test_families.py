@@ -64,8 +64,10 @@ def test_tables_and_filters_have_the_names_as_written(folder):
         assert str(folder) not in (folder / "studies/speed" / name).read_text()
 
 
-def test_a_second_sweep_reuses_every_run(folder):
-    assert "0 runs done; 12 results reused" in here("sweep", "speed.toml", cwd=folder).stdout
+def test_a_second_sweep_reuses_every_run_and_ends_with_the_results(folder):
+    output = here("sweep", "speed.toml", cwd=folder).stdout
+    assert "0 runs done; 12 results reused" in output
+    assert roamcast.load(folder / "studies/speed").compare().brief() in output
 
 
 @pytest.mark.parametrize(("served", "page"), [("studies/speed", ""), ("studies", "speed/report.html")])

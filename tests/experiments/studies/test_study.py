@@ -131,7 +131,7 @@ def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys)
         )
     )
     given = write_study(tmp_path, STUDY + grid)
-    sweep_command._print_outcome(given, api.sweep(given, tmp_path / "b"))
+    sweep_command.print_outcome(given, api.sweep(given, tmp_path / "b"))
     [note] = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
     assert note.startswith('warning: node.reconcile: no effect on any number between the settings "reconcile=path, ')
     assert note.endswith("(and in 3 more pairs)")

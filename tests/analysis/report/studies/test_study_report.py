@@ -9,6 +9,7 @@ import pandas as pd
 
 from roamcast.analysis import Results
 from roamcast.analysis.comparison.groups import RunGroup
+from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS
 from roamcast.analysis.report.studies import study_report
 from tests.analysis.support.summaries import samples
 
@@ -45,12 +46,32 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     assert "<td>5.0\u00a0%</td>" in page
 
 
-def test_the_report_names_the_best_setting_at_each_point(tmp_path):
-    study([20.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html")
-    ratio, *_ = re.findall(
-        "<li>(.*?)</li>", re.search('id="findings">(.*?)</ul>', (tmp_path / "report.html").read_text())[1]
-    )
-    assert re.findall(r"(timed|path)[^;]*\((.*?)\)", ratio) == [("timed", "65.0 %"), ("timed", "90.0 %")]
+def cells(page, heading):
+    """Return the value and the mark of each cell of the table below a heading, by row."""
+    table = page[page.index(f'<h2 id="{heading}">') :].partition("</table>")[0]
+    return [re.findall(r'<td>([^<]*)<b class="mark">(.?)</b>', row) for row in table.split("<tr>")[2:]]
+
+
+def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path):
+    # By itself, the gain has p = 0.01. It does not survive the correction for the other metrics.
+    base = [{"ratio": 0.8} | dict.fromkeys(MAIN_METRICS[1:], 0.5)] * 3
+    gains = {0.08: 0.6, 0.1: 0.4, 0.115: 0.52}
+    other = [{"ratio": 0.8 + gain} | dict.fromkeys(MAIN_METRICS[1:], noise) for gain, noise in gains.items()]
+    results = Results(samples(base) + samples(other, {"node.reconcile": "path"}))
+    assert list(results.compare(metrics="ratio").differences().verdict) == ["differs"]
+    results.write_report(tmp_path / "report.html")
+    page = (tmp_path / "report.html").read_text()
+    assert [row[0] for row in cells(page, "findings")] == [("80.0", ""), ("+9.8", "?")]
+    assert cells(page, "numbers")[1][0] == ("89.8", "?")
+    assert re.search(r"path +\+9.8 \[.*?\] \?", results.compare().brief())
+
+
+def test_the_results_have_a_row_for_each_setting_and_each_trend(tmp_path):
+    study([20.0, 50.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html")
+    page = (tmp_path / "report.html").read_text()
+    ratios = [row[0][0] for row in cells(page, "findings")]
+    assert ratios == ["65.0", "-1.0", "80.0", "-1.0", "90.0", "-1.0", "+25.0", "+25.0"]
+    assert "trend, mean uptime (s) 20 to no churn: path" in page
 
 
 def test_twelve_lines_are_divided_between_two_figures(tmp_path):
