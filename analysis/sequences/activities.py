@@ -4,8 +4,8 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from roamcast.analysis.captures.messages import Message, read_messages
 from roamcast.analysis.sequences import attribution
-from roamcast.analysis.sequences.messages import Message, read_messages
 from roamcast.analysis.sequences.notes import Note, notes_of
 from roamcast.analysis.sequences.replacements import History, Replacement
 

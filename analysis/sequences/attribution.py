@@ -9,7 +9,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
-from roamcast.analysis.sequences.messages import Message
+from roamcast.analysis.captures.messages import Message
 from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, Note
 from roamcast.analysis.sequences.replacements import History, Replacement
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from roamcast.analysis.captures.messages import Message
 from roamcast.analysis.sequences.activities import Activities
-from roamcast.analysis.sequences.messages import Message
 from roamcast.analysis.sequences.notes import Note, counted
 from roamcast.analysis.sequences.replacements import History, Replacement, Row
 

@@ -49,6 +49,7 @@ class Replacement(NamedTuple):
     new_link: tuple[int, int] | None = None  # the host's side first; None if another search gave it a parent
     lost: float | None = None  # when the old link broke; None if it still worked, or no record shows that
     restored: float | None = None  # when it had joined, or was served; None for a client that left before that
+    attached: float | None = None  # when a client reached its new broker
     until: float = math.inf  # A client left its new broker at this time.
     old_link_id: str | None = None  # this and the next: of tree links
     new_link_id: str | None = None
@@ -120,12 +121,13 @@ class History:
     @cached_property
     def replacements(self) -> list[Replacement]:
         """The steps of the whole run, in order of time."""
-        searches = list(_searches(self))
-        found = [*searches, *_other_links(self, searches), *_attachments(self), *_absences(self)]
-        found.sort(key=lambda timed: (timed.step.start, timed.step.host))
+        links = self.tables.read("tree_links", ["link", "i", "j", "up"]).sort_by("up").to_pylist()
+        searches = [_search(self, record, links) for record in self.tables.read("repair_ended").to_pylist()]
+        found = [*searches, *_other_links(self, searches, links), *_attachments(self), *_absences(self)]
         numbers = {kind: count(1) for kind in KINDS}
         steps = []
-        for step, counted_at in found:
+        for step in sorted(found, key=lambda step: (step.start, step.host)):
+            counted_at = step.noticed if step.attached is None else step.attached
             if step.kind in KINDS and in_window(counted_at, self.window):
                 step = step._replace(number=next(numbers[step.kind]))
             steps.append(step)
@@ -151,18 +153,6 @@ def find_replacement(history: History, name: str) -> Replacement:
             return one
     advice = f"give an id from {kind}-1 to {kind}-{len(found)}" if found else "its measured window has none"
     raise AnalysisError(f"{name}: no such {kind} happened in {history.run.path}; {advice}")
-
-
-class _Timed(NamedTuple):
-    step: Replacement
-    counted_at: float  # s; decides whether the step is in the measured window
-
-
-def _searches(history: History) -> Iterator[_Timed]:
-    openings = history.tables.read("tree_links", ["link", "i", "j", "up"]).sort_by("up").to_pylist()
-    for record in history.tables.read("repair_ended").to_pylist():
-        search = _search(history, record, openings)
-        yield _Timed(search, search.noticed)
 
 
 def _search(history: History, record: Row, openings: list[Row]) -> Replacement:
@@ -227,60 +217,36 @@ def _opened_about(history: History, openings: list[Row], t: float) -> Row | None
     return None
 
 
-def _other_links(history: History, searches: list[_Timed]) -> Iterator[_Timed]:
+def _other_links(history: History, searches: list[Replacement], links: list[Row]) -> Iterator[Replacement]:
     """Yield the openings and closings of tree links that belong to a disruption, but to no search."""
-    replaced = {search.old_link_id for search, _ in searches}
-    found = {search.new_link_id for search, _ in searches}
-    for link in history.tables.read("tree_links", ["link", "i", "j", "up"]).to_pylist():
+    replaced = {search.old_link_id for search in searches}
+    found = {search.new_link_id for search in searches}
+    for link in links:
         name = link["link"]
         ended = history.disruption("new_links", name, math.inf)
         if name not in found and ended and name not in ended["links"]:
-            yield _Timed(_opening(history, link, ended), link["up"])
+            opening = _link_change(history, link["i"], link["up"], link["up"], ended)
+            yield opening._replace(new_link=(link["i"], link["j"]), new_link_id=name, lost=None)
         begun = history.disruption("links", name, math.inf)
         closings = history.rows("link_lost", "link", name)
         if name not in replaced and begun and closings and name not in begun["new_links"]:
-            yield _Timed(_closing(history, closings[0], begun), closings[0]["t"])
+            first = closings[0]
+            closing = _link_change(history, first["node"], _lost(begun, first["t"]), first["t"], begun)
+            yield closing._replace(old_peer=first["neighbor"], old_link_id=name)
 
 
-def _opening(history: History, link: Row, disruption: Row) -> Replacement:
-    t = link["up"]
-    return Replacement(
-        kind="link",
-        host=link["i"],
-        new_link=(link["i"], link["j"]),
-        noticed=t,
-        restored=t,
-        since=_since(history, t, t),
-        new_link_id=link["link"],
-        disruption=disruption["id"],
-        outcome=None,
-    )
+def _link_change(history: History, host: int, lost: float | None, t: float, disruption: Row) -> Replacement:
+    since = _since(history, lost, t)
+    return Replacement("link", host, t, since, lost=lost, restored=t, disruption=disruption["id"], outcome=None)
 
 
-def _closing(history: History, record: Row, disruption: Row) -> Replacement:
-    noticed = record["t"]
-    lost = _lost(disruption, noticed)
-    return Replacement(
-        kind="link",
-        host=record["node"],
-        old_peer=record["neighbor"],
-        lost=lost,
-        noticed=noticed,
-        restored=noticed,
-        since=_since(history, lost, noticed),
-        old_link_id=record["link"],
-        disruption=disruption["id"],
-        outcome=None,
-    )
-
-
-def _attachments(history: History) -> Iterator[_Timed]:
+def _attachments(history: History) -> Iterator[Replacement]:
     for client in set(history.tables.read("device_attached", ["node"])["node"].to_pylist()):
         previous = None
         served = -math.inf  # by the previous broker
         for record in history.rows("device_attached", "node", client):
             step = _attachment(history, record, previous, served)
-            yield _Timed(step, record["t"])
+            yield step
             previous = record
             served = record["t"] if step.restored is None else step.restored
 
@@ -313,6 +279,7 @@ def _attachment(history: History, record: Row, previous: Row | None, served: flo
         noticed=noticed,
         restored=min(times_served, default=None),
         since=max(since, served),
+        attached=at,
         until=until,
         disruption=_id(disruption),
     )
@@ -327,14 +294,14 @@ def _left_at(history: History, client: int, attached: float) -> float:
     return max(window_end, attached) + history.run.deadline
 
 
-def _absences(history: History) -> Iterator[_Timed]:
+def _absences(history: History) -> Iterator[Replacement]:
     """Yield the clients that found no broker again."""
     for disruption in history.rows("disruptions", "kind", "client"):
         noticed = disruption["noticed"]
         if disruption["joined"] is not None or noticed is None:
             continue
         lost = _lost(disruption, noticed)
-        absence = Replacement(
+        yield Replacement(
             kind="return",
             host=disruption["host"],
             old_peer=disruption["peer"],
@@ -344,7 +311,6 @@ def _absences(history: History) -> Iterator[_Timed]:
             until=disruption["broke"] + disruption["seconds"],
             disruption=disruption["id"],
         )
-        yield _Timed(absence, noticed)
 
 
 def _lost(disruption: Row | None, noticed: float) -> float | None:

@@ -16,6 +16,7 @@ import pytest
 import roamcast
 from roamcast import topologies
 from roamcast.analysis.captures import decode, pcap
+from roamcast.analysis.captures.messages import read_messages
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.warehouse import analysing, run_tables
@@ -23,7 +24,6 @@ from roamcast.analysis.io.wire import wire_of
 from roamcast.analysis.live import server
 from roamcast.analysis.live.run import follow_run
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.sequences.messages import read_messages
 from roamcast.analysis.spark import distributed
 from roamcast.analysis.tracing.captures import captured_transmissions
 from roamcast.emulation import runner

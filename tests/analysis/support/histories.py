@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pyarrow as pa
 
+from roamcast.analysis.captures.messages import Message, Unwrapper
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
-from roamcast.analysis.sequences.layout import layout_of
-from roamcast.analysis.sequences.messages import Message
 from roamcast.analysis.sequences.replacements import History, Replacement
 from roamcast.node.schema.description import current_wire
 from tests.analysis.support.rundirs import Log
@@ -24,7 +23,7 @@ _TIMES = {"lost": 8.0, "noticed": 8.5, "restored": 9.0, "since": 7.9}
 REPAIR = Replacement(
     "repair", number=1, host=4, old_peer=2, new_link=(4, 3), old_link_id=OLD_LINK, new_link_id=NEW_LINK, **_TIMES
 )
-HANDOFF = Replacement("handoff", number=1, host=5, old_peer=0, new_link=(5, 2), until=12.0, **_TIMES)
+HANDOFF = Replacement("handoff", number=1, host=5, old_peer=0, new_link=(5, 2), attached=8.75, until=12.0, **_TIMES)
 
 
 def make_history(folder: Path, node: dict | None = None, roam: Sequence[int] = (), **tables: list[dict]) -> History:
@@ -47,7 +46,7 @@ def rows(columns: str, *values: tuple) -> list[dict]:
 def sent(t: float, sender: int, to: int | None, name: str, **fields: object) -> Message:
     """Return the first transmission of a message, which its recipient gets. Nobody gets a broadcast (`to` is None)."""
     recipients = None if to is None else (to,)
-    event = layout_of(current_wire()).event(fields)
+    event = Unwrapper(current_wire()).event(fields)
     return Message(t, sender, recipients, recipients or (), name, fields, first_sent=t, event=event)
 
 

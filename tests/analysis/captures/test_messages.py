@@ -7,8 +7,8 @@ from itertools import count
 import cbor2
 import pytest
 
+from roamcast.analysis.captures.messages import Message, read_messages
 from roamcast.analysis.captures.pcap import FILE_HEADER
-from roamcast.analysis.sequences.messages import Message, read_messages
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import message
 
