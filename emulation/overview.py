@@ -10,6 +10,7 @@ from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement
+from roamcast.node.schema import config
 from roamcast.topologies.scenario.inputs.churn import is_down
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import Trace
@@ -49,6 +50,14 @@ def describe(scenario: Scenario) -> str:
 
 
 def warnings(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield the warnings about what the world adds to a scenario. Raises TraceError."""
+    if "locations" in config.enabled_features(scenario.node.model_dump()):
+        message = "the location service is ideal, so the results leave out a real one's messages, delay and errors"
+        yield Diagnostic("ideal-locations", "node", message, "say so where you compare this run with other protocols")
+    yield from _unlisted_links(scenario)
+
+
+def _unlisted_links(scenario: Scenario) -> Iterator[Diagnostic]:
     """Warn if the radio model adds links to a table that is meant to list them all. Raises TraceError.
 
     That holds for a trace's own table, such as EMANE's path losses, and for a file of links that names every host.

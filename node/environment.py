@@ -42,6 +42,10 @@ class Runtime:
         """Append one record (kinds and fields: schema/records.toml); adds t and node."""
         raise NotImplementedError
 
+    def locate(self, node: NodeId) -> tuple[float, float] | None:
+        """Return any host's x and y (m). Only an emulated world knows them."""
+        return None
+
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Environment(Runtime):
@@ -92,6 +96,9 @@ class EnvironmentWrapper(Environment):
 
     def record(self, kind: str, **fields: object) -> None:
         self._env.record(kind, **fields)
+
+    def locate(self, node: NodeId) -> tuple[float, float] | None:
+        return self._env.locate(node)
 
     def broadcast(self, datagram: bytes) -> None:
         self._env.broadcast(datagram)

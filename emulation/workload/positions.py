@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 from roamcast.emulation.scheduler import Scheduler
-from roamcast.mobility import Trajectory
+from roamcast.mobility import Movement, Trajectory
 from roamcast.node.filters.location.geometry import Point, Position
 
 STEP = 1.0  # m between updates
@@ -16,6 +16,14 @@ def point_at(trajectory: Trajectory, time: float) -> Point:
     """Return x and y at `time` (s), to the centimeter."""
     x, y, *_ = trajectory.held(time).tolist()
     return round(x, 2), round(y, 2)
+
+
+def locate(movement: Movement, host: int, time: float) -> Point | None:
+    """Answer for the ideal location service: return a host's position, unless it is absent or unknown."""
+    if movement.links is not None or not 0 <= host < len(movement):  # a contact trace has no positions
+        return None
+    trajectory = movement.trajectories[host]
+    return point_at(trajectory, time) if trajectory.present(time) else None
 
 
 class PositionSource:

@@ -94,6 +94,10 @@ class HostEnvironment(Environment):
         self.limiter = RateLimiter(self)  # not the broker's, whose state must be reproducible from the journal
         self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
         self.on_shared_id: Callable[[], object] | None = None  # called when another node is found to have this id
+        self.location_service: Callable[[NodeId, float], tuple[float, float] | None] | None = None  # of an emulation
+
+    def locate(self, node: NodeId) -> tuple[float, float] | None:
+        return None if self.location_service is None else self.location_service(node, self._now)
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""

@@ -48,7 +48,7 @@ RANGES: dict[str, tuple[float, float]] = {
     "depth": (0, 2**16),
     "unix_time": (0, 1e10),  # s of unix time: the year 2286
     **dict.fromkeys(("seconds", "detached_seconds", "airtime"), (0, MAX_UPTIME)),  # s
-    "amount": (-sys.float_info.max, sys.float_info.max),  # of a strategy's counter
+    "amount": (-sys.float_info.max, sys.float_info.max),  # of a part's counter
     # values that come from other nodes
     **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
 }
@@ -201,8 +201,15 @@ LEFT_TREE = {
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
-# The family of a part's own messages, by the word before their names, as in `repair.Motion`. A strategy's have none.
-PURPOSES = {"repair": "tree", "reconcile": "reconcile", "handoff": "handoff"}
+# The family of a part's own messages, by the word before their names, as in `repair.Motion`. A strategy's need none.
+PURPOSES = {
+    "repair": "tree",
+    "handoff": "handoff",
+    "reconcile": "reconcile",
+    "recovery": "recovery",
+    "routing": "subscriptions",
+    "neighbors": "neighbors",
+}
 
 
 def message_families() -> dict[str, str]:
@@ -257,6 +264,8 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "session_closed": {"reason": _SESSION},
         "handoff": {"outcome": "fetched unknown abandoned"},
         "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},
+        "part_declared": {"what": "message record"},
+        "part_phase": {"part": PURPOSES},
         "corrupted": {"what": "tables clients flags clocks messages restart"},
         "queue_overflow": {"message": message_families()},
         "traffic": {"sent.type": message_families(), "received.type": message_families(), "dropped.reason": DROPPED},

@@ -44,6 +44,7 @@ SCENARIO_CODES: dict[str, str] = {
     "symmetric-links": "The world cannot give the two directions of a link different signals.",
     "unsupported-rate": "The world's 802.11 radios do not have the given bit rate.",
     "node-setting": "A value in [node] keeps a protocol from working.",
+    "ideal-locations": "A part asks the world for other hosts' positions, which costs it nothing and never errs.",
     "ineffective-fault": "A fault affects no running host or no existing link.",
     "unmeasured-healing": "The time to heal from a corruption cannot be measured.",
     "incomplete-workload": "The workload has publications but no subscriptions, or the reverse.",

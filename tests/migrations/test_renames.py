@@ -36,7 +36,7 @@ def test_the_records_of_every_release_fit_those_of_today():
 
 
 def test_renamed_values_are_values_of_today():
-    for places, names in RENAMES[runs.RUN.version].values.items():
+    for places, names in RENAMES[max(RENAMES)].values.items():
         for place in set(places.split()) - {"limit_reached.name"}:
             kind, field = place.split(".", 1)
             assert set(names.values()) <= record_values.enumerations()[kind][field]

@@ -58,7 +58,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         # The analysis needs no beacons, because the world records the radio links.
         node.setdefault("force_beacons", bool(workload.get("roam") or workload.get("catch_up")))
     parts = (config.keys()[key].choices.get(str(node.get(key))) for key in config.PLUGIN_KEYS)
-    if any(part and "positions" in part.supplies for part in parts):
+    if any(part and {"positions", "locations"}.intersection(part.supplies) for part in parts):
         workload.setdefault("positions", True)
     if strategy:
         node.setdefault("tree", config.suitable_trees(strategy.name)[0])

@@ -12,6 +12,7 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Capture, Medium
 from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.workload import positions
 from roamcast.emulation.worlds.sim.transmission_recorder import TransmissionRecorder
 from roamcast.emulation.worlds.sim.underlay import Packet, Underlay
 from roamcast.mobility import Movement
@@ -39,12 +40,16 @@ class SimEnvironment(Environment):
         self._medium = simulation.medium
         self._underlay = simulation.underlay
         self._source = simulation.sources[host]
+        self._movement = simulation.movement
 
     def now(self) -> float:
         return self._clock.time
 
     def record(self, kind: str, **fields: object) -> None:
         self._record(kind, **fields)
+
+    def locate(self, node: int) -> tuple[float, float] | None:
+        return positions.locate(self._movement, node, self._clock.time)
 
     def broadcast(self, datagram: bytes) -> None:
         self._medium.transmit(self.host, None, datagram)
@@ -100,6 +105,7 @@ class Simulation:
         self.seed = seed
         self.config = config
         self.recorders = recorders
+        self.movement = movement
         self._record = world_record
         self._make_broker = make_broker
         self._configs = [own_configs.get(host, config) for host in range(len(movement.names))]

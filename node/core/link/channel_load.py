@@ -127,6 +127,10 @@ class ChannelLoad(Component):
             recovery += report.recovery
         return Load(fresh, recovery)
 
+    def share(self) -> float | None:
+        """Return the total of `neighborhood`, or None on a routed network."""
+        return None if self._monitor.routed else self.neighborhood().total()
+
     def is_saturated(self) -> bool:
         """Return whether the channel has no room for more, or one neighbor takes more time than LOAD can state."""
         if self.neighborhood().total() >= SATURATION:

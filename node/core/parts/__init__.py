@@ -2,7 +2,8 @@
 
 A *part* is a replaceable decision of a node, such as its routing strategy or its repair. A plug-in adds one.
 
-part           the base class: parameters, timers, random numbers, position, messages and counters
+part           the base class: parameters, timers, random numbers, positions, messages and statistics
+declarations   the checks of the lists in its class body
 host           the node's side, which calls the parts and brings them their messages
 message_codec  the encoding of a part's own messages
 """

@@ -30,11 +30,12 @@ class PartHost(Component):
     def add(self, part: Part, purpose: str, random: Random) -> None:
         """Provide a part's services. Raises TypeError for a wrong declaration in its class body.
 
-        `purpose` is a key of `record_values.PURPOSES`, or empty for a strategy. It precedes the names of the part's
-        messages, so that those of two parts cannot collide, and the analysis knows what they are for.
+        `purpose` is a key of `record_values.PURPOSES`, or empty for a strategy. It is that of the part's messages,
+        unless they state their own.
         """
-        prefix = f"{purpose}." if purpose else ""
-        for name, cls in part._attach_services(self._services, prefix, random).items():
+        for name, cls in part._attach_services(self._services, purpose, random).items():
+            if self._receivers.get(name, (part,))[0] is not part:
+                raise TypeError(f"two parts have a message {cls.__name__} with the same purpose; rename one")
             self._receivers[name] = part, cls
         self.parts.append(part)
         if type(part).on_beacon is not Part.on_beacon:
@@ -50,8 +51,7 @@ class PartHost(Component):
 
     def start(self) -> None:
         for part in self.parts:
-            for name in part.counters:
-                Part.count(part, name, 0)  # or a run that never counts would have no value, and drop out of the mean
+            part._record_declarations()
             part.on_start()
 
     def neighbor_up(self, peer: Peer) -> None:

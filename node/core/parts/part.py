@@ -1,24 +1,26 @@
-"""The base class of all parts: parameters, timers, random numbers, neighbors, position, messages and counters."""
+"""The base class of all parts: parameters, timers, random numbers, neighbors, positions, messages and statistics."""
 
+import json
 import math
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import lru_cache
 from random import Random
 from types import SimpleNamespace
 from typing import Any, ClassVar, Protocol
 
-from roamcast.node import schema, wire
+from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.interfaces import LocalNode, Neighborhood
-from roamcast.node.core.parts import message_codec
+from roamcast.node.core.parts import declarations, message_codec
 from roamcast.node.environment import Timer
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId, SendFailure
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer
 
-MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
+MAX_OPEN_PHASES = 1024  # of one part; a broker may begin one for any id that a datagram claims
 
 
 class Transport(Protocol):
@@ -40,6 +42,7 @@ class NodeServices:
     transport: Transport | None = None  # in a world with a radio
     last_signal: Callable[[NodeId], float | None] = lambda node: None  # dBm
     position: tuple[float, float] | None = None  # m
+    load: Callable[[], float | None] = lambda: None
 
 
 def _require_function(service: str, action: object) -> None:
@@ -50,6 +53,19 @@ def _require_function(service: str, action: object) -> None:
             f"{caller.f_code.co_filename}:{caller.f_lineno}: {service} needs a function to run later, but found "
             f"{action!r}; write `lambda: ...` around the call"
         )
+
+
+def _plain(value: Any) -> Any:
+    """Return a record's value in the types of JSON, which has no infinity."""
+    if isinstance(value, Mapping):
+        return {str(key): _plain(item) for key, item in value.items()}
+    if isinstance(value, list | tuple | Set):
+        return [_plain(item) for item in (sorted(value) if isinstance(value, Set) else value)]
+    if hasattr(value, "tolist"):  # of NumPy
+        return _plain(value.tolist())
+    if isinstance(value, float):
+        return value if math.isfinite(value) else None
+    return value if value is None or isinstance(value, int) else str(value)
 
 
 @lru_cache(maxsize=64)  # a simulation builds thousands of nodes with the same settings
@@ -63,21 +79,25 @@ class Part:
     The node calls the `on_` methods, one at a time. They must not block.
 
     Attributes:
-        messages: The NamedTuple classes of the part's own messages. Set this in the class body.
-        counters: The names of the part's own counters; see `count`. Set this in the class body.
-        uses: Which of "neighbors", "position" and "signal" the part reads. Set this in the class body. A node
-            provides only those, and sends beacons only for "neighbors". A tree implies "neighbors", and so does
-            defining `on_neighbor_up`, `on_neighbor_down` or `on_beacon`.
+        messages: The NamedTuple classes of the part's own messages. Set this and the next four in the class body.
+        records: Those of its own records; see `record`.
+        counters: The names of its own counters; see `count`.
+        phases: The names of its own phases; see `begin_phase`.
+        uses: Which of "neighbors", "position", "locations" and "signal" the part reads. A node provides only those,
+            and sends beacons only for "neighbors". A tree implies "neighbors", and so does defining `on_neighbor_up`,
+            `on_neighbor_down` or `on_beacon`.
         node: This node's id.
         epoch: A number that changes when this node restarts.
         parameters: The plug-in's own parameters and the keys of `[node]`, as attributes.
         random: A `random.Random`, seeded from the run's seed and this node.
     """
 
-    messages: ClassVar[Sequence[type]] = ()
+    messages: ClassVar[Sequence[Any]] = ()
+    records: ClassVar[Sequence[Any]] = ()
     counters: ClassVar[Sequence[str]] = ()
+    phases: ClassVar[Sequence[str]] = ()
     uses: ClassVar[Sequence[str]] = ()
-    _offered_services: ClassVar[Sequence[str]] = ("neighbors", "position", "signal")  # the values of `uses`
+    _offered_services: ClassVar[Sequence[str]] = ("neighbors", "position", "locations", "signal")  # for `uses`
 
     # ---- callbacks
     def on_start(self) -> None:
@@ -128,6 +148,23 @@ class Part:
         self.__require("position")
         return self.__node.position
 
+    def position_of(self, node: int) -> tuple[float, float] | None:
+        """Return any host's present x and y (m), from an ideal location service. Needs "locations" in `uses`.
+
+        The result is None for a host that is absent from the movement, with a contact trace, and on real devices.
+        """
+        self.__require("locations")
+        return self.__env.locate(int(node))
+
+    def channel_load(self) -> float | None:
+        """Return the share of the time in which this node and its neighbors send. Needs "neighbors" in `uses`.
+
+        Each node estimates its own share over about 2 s, and reports it in its beacons. The channel is full at about
+        0.75. The result is None with `tree = "fixed"`, where nodes share no channel.
+        """
+        self.__require("neighbors")
+        return self.__node.load()
+
     def last_signal(self, node: int) -> float | None:
         """Return the signal strength (dBm) of a node's latest frame. Needs "signal" in `uses`.
 
@@ -169,11 +206,39 @@ class Part:
 
         The sum over all hosts in the measured window is the metric `counter_NAME`. Each call writes a record `counted`.
         """
-        if name not in self.counters:
-            raise ValueError(f"{name!r} is not in {type(self).__name__}.counters")
+        self.__check_declared(name, "counters")
         if not math.isfinite(amount):
             raise ValueError(f"found {amount} for the counter {name}, expected a finite number")
         self.__env.record("counted", name=name, amount=float(amount))
+
+    def record(self, record: Any) -> None:
+        """Add a row to the table `part_records`. Raises ValueError unless its class is in `records`.
+
+        The fields are stored as JSON. A number that is not finite becomes null, and an unknown type becomes text.
+        """
+        if type(record) not in type(self).records:
+            raise ValueError(f"{type(record).__name__} is not in {type(self).__name__}.records")
+        self.__env.record("part_record", name=type(record).__name__, data=json.dumps(_plain(record._asdict())))
+
+    def begin_phase(self, name: str, client: int | None = None) -> None:
+        """Begin a phase, unless it is under way. Raises ValueError unless `name` is in `phases`.
+
+        Phases may overlap. On a broker, `client` names the roaming client that the phase is about.
+        """
+        self.__check_declared(name, "phases")
+        if (name, client) not in self.__began:
+            self.__began.put((name, client), self.now())
+
+    def end_phase(self, name: str, client: int | None = None, outcome: str | None = None) -> None:
+        """End a phase, if it is under way. Only then does it become a row of the table `part_phases`."""
+        self.__check_declared(name, "phases")
+        if (began := self.__began.pop((name, client), None)) is not None:
+            seconds = round(self.now() - began, 6)
+            device = None if client is None else int(client)
+            text = None if outcome is None else str(outcome)
+            self.__env.record(
+                "part_phase", part=self.__purpose, name=name, device=device, outcome=text, seconds=seconds
+            )
 
     # ---- the node's side
     @classmethod
@@ -181,21 +246,32 @@ class Part:
         """Return `uses`, with the services that the class implies."""
         return frozenset([*cls.uses, "neighbors"])
 
-    def _attach_services(self, node: NodeServices, prefix: str, random: Random) -> dict[str, type]:
-        """Provide the services. Return the message classes by their names on the wire, which begin with `prefix`.
+    def _attach_services(self, node: NodeServices, purpose: str, random: Random) -> dict[str, type]:
+        """Provide the services, and return the message classes by their names on the wire.
 
         Raises TypeError for a wrong declaration in the class body.
         """
+        declarations.check(type(self))
         self.node, self.epoch = node.endpoint.local
         self.parameters = SimpleNamespace(**_settings(node.endpoint.config))
         self.random = random
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
         self.__node = node
         self.__env = node.endpoint.env
-        self.__check_declarations(MAX_NAME_BYTES - len(prefix))
+        self.__purpose = purpose or "routing"
         self.__services = self.used_services()
-        self.__names = {cls.__name__: prefix + cls.__name__ for cls in self.messages}
-        return {prefix + cls.__name__: cls for cls in self.messages}
+        self.__names = {cls.__name__: declarations.wire_name(cls, purpose) for cls in self.messages}
+        self.__began: BoundedDict[tuple[str, int | None], float] = BoundedDict(MAX_OPEN_PHASES)
+        return {self.__names[cls.__name__]: cls for cls in self.messages}
+
+    def _record_declarations(self) -> None:
+        """Tell the analysis the names of the fields, and that a run without a count or a record had none."""
+        for name in self.counters:
+            Part.count(self, name, 0)
+        for what, classes in (("message", self.messages), ("record", type(self).records)):
+            for cls in classes:
+                name = self.__names[cls.__name__] if what == "message" else cls.__name__
+                self.__env.record("part_declared", what=what, name=name, fields=list(cls._fields))
 
     def _beacon_envelopes(self) -> list[wire.Message]:
         """Return the messages of `on_beacon` that fit into a beacon, and broadcast the others."""
@@ -218,18 +294,9 @@ class Part:
             uses = ", ".join(f'"{name}"' for name in (*self.uses, service))
             raise ValueError(f"{type(self).__name__} reads the {service}, so add `uses = [{uses}]` to its class body")
 
-    def __check_declarations(self, max_name_bytes: int) -> None:
-        if isinstance(self.uses, str) or not set(self.uses).issubset(self._offered_services):
-            offered = ", ".join(map(repr, self._offered_services))
-            raise TypeError(f"uses: found {self.uses!r}; expected a list with any of {offered}")
-        if isinstance(self.messages, type):
-            raise TypeError(f"messages: found one class; expected a list, such as [{self.messages.__name__}]")
-        for cls in self.messages:
-            message_codec.check(cls)
-            if len(cls.__name__.encode()) > max_name_bytes:
-                raise TypeError(f"the name of the message {cls.__name__} is longer than {max_name_bytes} bytes")
-        if isinstance(self.counters, str) or not all(name.isidentifier() for name in self.counters):
-            raise TypeError(f'counters: found {self.counters!r}; expected a list of names, such as ["copies_sent"]')
+    def __check_declared(self, name: str, key: str) -> None:
+        if name not in getattr(self, key):
+            raise ValueError(f"{name!r} is not in {type(self).__name__}.{key}")
 
     def __radio(self) -> Transport:
         assert self.__node.transport is not None, "a part's messages need a radio"

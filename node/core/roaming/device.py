@@ -174,6 +174,7 @@ class Device:
             neighbors=self._selector,
             transport=transport,
             last_signal=self._selector.last_signal,
+            load=load.share,
         )
         self.parts = PartHost(services)
         self.selection = self._create_selection()

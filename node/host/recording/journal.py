@@ -11,6 +11,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     committed  the end of a commit, with its error if it failed
     storage    follows an input during which the node queried its storage, with the result
     untaken    follows an input during which a slow client dropped an event
+    located    follows an input during which a part asked the location service, with the answer
     junk       counts of datagrams that failed the MAC check, which would otherwise let an outsider fill the journal
 
 A journal holds no secrets: only the numbers and fingerprints of group keys, and the roster of public keys.
@@ -47,7 +48,7 @@ from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
-from roamcast.node.storage import Committed, Storage
+from roamcast.node.storage import Committed
 from roamcast.node.types import Epoch, EventId, NodeId, SendFailure
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
@@ -56,20 +57,25 @@ FORMAT = 1
 
 
 class _NumberedTimers(EnvironmentWrapper):
-    """Wraps an Environment to number its timers and report when one fires."""
+    """Wraps an Environment to number its timers, and to journal those that fire and the located hosts."""
 
-    def __init__(self, env: Environment, fired: Callable[[int], None], storage: Storage) -> None:
+    def __init__(self, env: Environment, write_input: Callable[..., None]) -> None:
         super().__init__(env)
-        self.storage = storage
-        self._fired = fired
+        self.storage = JournaledStorage(env.storage, write_input)
+        self._input = write_input
         self._timers = 0
+
+    def locate(self, node: NodeId) -> tuple[float, float] | None:
+        point = self._env.locate(node)
+        self._input("located", host=node, point=point)
+        return point
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = self._timers
         self._timers += 1
 
         def fire() -> None:
-            self._fired(number)
+            self._input("timer", number=number)
             action()
 
         return self._env.call_later(delay, fire)
@@ -81,7 +87,7 @@ class _NumberedTimers(EnvironmentWrapper):
         self._timers += 2
 
         def fail(failure: SendFailure) -> None:
-            self._fired(first + 1 if failure is SendFailure.NO_ACK else first)
+            self._input("timer", number=first + 1 if failure is SendFailure.NO_ACK else first)
             on_failure(failure)
 
         self._env.unicast_with_feedback(destination, datagram, fail)
@@ -145,7 +151,7 @@ class JournaledBroker(Broker):
                 "t": env.now(),  # components read the clock in their constructors
             }
         )
-        journaled = _NumberedTimers(env, self._timer_fired, JournaledStorage(env.storage, self._input))
+        journaled = _NumberedTimers(env, self._input)
         super().__init__(node, epoch, config, journaled, decode, keys, signing, work_budget)
 
     def _write(self, line: Mapping[str, object]) -> None:
@@ -156,9 +162,6 @@ class JournaledBroker(Broker):
             junk, self._junk = self._junk, Counter()
             self._input("junk", dropped=junk)
         self._write({"t": self.env.now(), "n": next(self._inputs), "in": kind, **values})
-
-    def _timer_fired(self, number: int) -> None:
-        self._input("timer", number=number)
 
     def start(self) -> None:
         self._input("start")

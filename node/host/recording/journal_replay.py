@@ -56,7 +56,7 @@ def replay(path: str | Path, warn: Warn = lambda warning: None, keys: Keyring | 
     """
     node: _Incarnation | None = None
     for where, line in read_lines(path, "a line of a journal", warn):
-        if node is not None and line.get("in") not in ("untaken", "storage"):
+        if node is not None and line.get("in") not in ("untaken", "located", "storage"):
             yield from node.run_pending()
         try:
             if "journal" in line:
@@ -107,11 +107,15 @@ class ReplayEnvironment(Environment):
         self.address = b""
         self.records: list[Record] = []
         self.timers: dict[int, Callable[[], None]] = {}
+        self.locations: dict[NodeId, tuple[float, float] | None] = {}
         self._node = node
         self._timer_numbers = count()
 
     def now(self) -> float:
         return self.time
+
+    def locate(self, node: NodeId) -> tuple[float, float] | None:
+        return self.locations.get(node)
 
     def broadcast(self, datagram: bytes) -> None:
         pass
@@ -141,7 +145,7 @@ class ReplayEnvironment(Environment):
 
 
 class _Incarnation:
-    """A broker rebuilt from a header. Each input waits until its `untaken` and `storage` lines have been read."""
+    """A broker rebuilt from a header. Each input waits until the lines that follow it have been read."""
 
     def __init__(self, where: str, header: dict[str, Any], keys: Keyring | None, warn: Warn) -> None:
         self._where = where
@@ -171,6 +175,9 @@ class _Incarnation:
         self._next_input = number + 1
         if line["in"] == "untaken":
             self._untaken.add((line["client"], line["event"]))
+            return
+        if line["in"] == "located":
+            self._env.locations[line["host"]] = line["point"] and tuple(line["point"])
             return
         if not line["t"] >= self._env.time:
             raise JournalError(f"found t = {line['t']} after {self._env.time:g}: lines are out of order; {_RESTORE}")

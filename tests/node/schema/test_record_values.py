@@ -15,7 +15,7 @@ NODE = Path(__file__).parents[3] / "node"
 # Free text: names, hashes and sentences.
 FREE = set(
     "version client filter hash name s op events added removed setting ours theirs what machine key value address "
-    "detail cell error after before access_point precedes".split()
+    "detail cell error after before access_point precedes fields data outcome".split()
 )
 FIELDS = [(kind, field) for kind, fields in enumerations().items() for field in fields]
 

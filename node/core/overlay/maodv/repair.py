@@ -52,6 +52,9 @@ class Repair(Part):
     _offered_services = (*Part._offered_services, "exchanges")
 
     # ---- what a repair is told
+    def on_beacon_heard(self, neighbor: int) -> None:
+        """Called after each beacon of a neighbor, which `status_of` and `last_signal` then describe."""
+
     def on_parent_check(self) -> None:
         """Called about once per `hello_interval` while the node has a parent, after a neighbor's beacon."""
 
@@ -65,6 +68,9 @@ class Repair(Part):
     def on_parent_lost(self, search: Search) -> None:
         """Called when the link to the parent has closed. The search lasts until a join or `become_leader`. Required."""
         raise NotImplementedError
+
+    def on_child_lost(self, child: int, reason: str) -> None:
+        """Called when the link to a child has closed. `reason` is that of the record `link_lost`."""
 
     def on_route_request(self, request: RouteRequest) -> None:
         """Called once for each route request from another subtree. By default, the node replies."""
@@ -149,6 +155,10 @@ class Repair(Part):
         """Return a neighbor's place in its tree, or None if the node is no neighbor."""
         hello = self.__tree.neighbor_statuses.get(neighbor)
         return None if hello is None else NeighborStatus(hello.leader, hello.depth, hello.seeking)
+
+    def link_quality(self, neighbor: int) -> float:
+        """Return the chance that a frame and its acknowledgement cross a link (1 / ETX), by the beacons heard."""
+        return 1 / self.__ctx.neighbors.etx(neighbor)
 
     def link_cost(self, neighbor: int) -> int:
         """Return a link's cost in lossless hops: 1, plus 4 for each expected retransmission (ETX - 1)."""

@@ -343,6 +343,8 @@ class RootedTree(Tree, ABC):
 class _RepairHooks(Protocol):
     """The hooks that the tree calls. Compiled code would refuse a plug-in's result if they were to return None."""
 
+    def on_beacon_heard(self, neighbor: int) -> object: ...
+    def on_child_lost(self, child: int, reason: str) -> object: ...
     def on_parent_check(self) -> object: ...
     def on_suspected(self, neighbor: int, tries: int) -> object: ...
     def on_parent_lost(self, search: Search) -> object: ...
@@ -365,6 +367,7 @@ class Maodv(RootedTree):
         self.repair = self._create_repair()
         self._hooks: _RepairHooks = self.repair
         # Exchanges on purpose reverse pointers regardless of the heights.
+        self._hears_beacons = type(self.repair).on_beacon_heard is not Repair.on_beacon_heard  # saves time
         self.join.grants_locally = self.repair.joins_locally and "exchanges" not in self._config.features()
         self.discovery = RouteDiscovery(ctx, self, self.join, self.repair)
         self.merge = Merge(ctx, self, self.join, self.repair.merge_cost)
@@ -406,6 +409,13 @@ class Maodv(RootedTree):
         search = self._search
         return search if search is not None and search.is_open else None
 
+    def close_link(self, link: LinkId, reason: str, notify: bool = False) -> None:
+        peer = link.other_end(self.local)
+        is_to_child = peer != self.parent and self.links.get(peer) == link
+        super().close_link(link, reason, notify)
+        if is_to_child:
+            self._hooks.on_child_lost(peer, reason)
+
     def suspected(self, peer: Peer, tries: int) -> None:
         self._hooks.on_suspected(peer.node, tries)
 
@@ -415,6 +425,8 @@ class Maodv(RootedTree):
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.merge.hello_received(peer.node, hello)
+        if self._hears_beacons:
+            self._hooks.on_beacon_heard(peer.node)
         if self.parent is None:
             return
         now = self._env.now()
