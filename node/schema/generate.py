@@ -34,21 +34,16 @@ _MESSAGES = '''\
 """Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
 
 from collections.abc import Mapping
-from typing import Any, ClassVar, Final, final
+from typing import Any, Final, final
 
 from roamcast.node.filters.language import Filter, Value
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.wire.message import Message
-
-__all__ = [
-    "Message",
-{names}
-]
+from roamcast.node.wire.message import Message, describe_classes
 
 
 {classes}
 
-CLASSES: Final[dict[str, type[Message]]] = {{cls.name: cls for cls in Message.__subclasses__()}}
+CLASSES: Final[dict[str, type[Message]]] = describe_classes()
 {sets}
 '''
 
@@ -59,11 +54,6 @@ class {table.class_name}(Message):
     """{table.doc}"""
 
     __slots__ = {names}
-    _fields: ClassVar = {names}
-    code: ClassVar = {table.code}
-    name: ClassVar = "{table.name}"
-    family: ClassVar = "{table.family}"
-    scope: ClassVar = "{table.scope}"
 
     def __init__(self{parameters}) -> None:
 {assignments}        self.encoded = b""
@@ -105,11 +95,9 @@ def _literal(value: object) -> str:
 
 
 def _messages() -> str:
-    tables = messages().values()
     return _MESSAGES.format(
-        names="\n".join(f'    "{name}",' for name in [*_SETS, *(table.class_name for table in tables)]),
         sets="\n".join(_set(name, key, value) for name, (key, value) in _SETS.items()),
-        classes="\n\n".join(_class(table) for table in tables),
+        classes="\n\n".join(_class(table) for table in messages().values()),
     )
 
 

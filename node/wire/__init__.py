@@ -2,4 +2,5 @@
 
 from roamcast.node.wire.codec import *  # noqa: F403
 from roamcast.node.wire.datagram import *  # noqa: F403
+from roamcast.node.wire.message import Message as Message
 from roamcast.node.wire.messages import *  # noqa: F403

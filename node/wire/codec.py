@@ -16,7 +16,8 @@ from roamcast.node.filters.language import Attributes, Filter
 from roamcast.node.schema import canonical
 from roamcast.node.wire import fields
 from roamcast.node.wire.fields import ARRAY, INLINE_LIMIT, MAX_DEPTH, UNSIGNED, FieldType, Invalid, head, read_head
-from roamcast.node.wire.messages import CLASSES, Event, Message, TaggedEvent
+from roamcast.node.wire.message import Message
+from roamcast.node.wire.messages import CLASSES, Event, TaggedEvent
 
 __all__ = [
     "EVENTS", "MAX_EVENT", "MAX_FILTER_MESSAGE", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS", "REASONS",
