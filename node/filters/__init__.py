@@ -19,7 +19,6 @@ from roamcast.node.filters.language import (
     attributes_as_record,
     check_attributes,
 )
-from roamcast.node.filters.merging import mergers
 from roamcast.node.filters.parser import parse
 
 __all__ = [
@@ -35,7 +34,6 @@ __all__ = [
     "covers",
     "dominates",
     "merge",
-    "mergers",
     "why_unsatisfiable",
     "overlaps",
     "parse",

@@ -18,23 +18,13 @@ _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can fin
 _INSERT_STEPS = 2
 
 
-def mergers(filters: Iterable[Filter], cache: MergeCache | None = None) -> dict[Filter, Group]:
-    """Return each merger with its constituents. A merger matches exactly the union of their events.
+def merge_job(filters: Iterable[Filter], found: dict[Filter, Group], cache: MergeCache) -> Iterator[int]:
+    """A job that fills `found` with each merger and its constituents, whose events it matches exactly.
 
     Every distinct filter is a constituent of exactly one merger, which may be the filter itself. Covered filters are
     not searched for, so pass a minimal cover. `cache` carries the groups from one call to the next, since a change
     leaves most of them alone.
     """
-    if cache is None:
-        cache = {}
-    found: dict[Filter, Group] = {}
-    for _ in merge_job(filters, found, cache):
-        pass
-    return found
-
-
-def merge_job(filters: Iterable[Filter], found: dict[Filter, Group], cache: MergeCache) -> Iterator[int]:
-    """Compute `mergers` as a work queue job that fills `found`."""
     previous = dict(cache)
     cache.clear()
     for f in sorted(filters, key=lambda f: f.hash):

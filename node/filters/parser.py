@@ -15,8 +15,7 @@ filter without constraints, which matches every event. language.py defines the m
 import re
 from typing import NamedTuple, NoReturn
 
-from roamcast.node.filters import hints
-from roamcast.node.filters.language import ESCAPES, OPERATORS, WORDS, Constraint, Filter, FilterError, Value
+from roamcast.node.filters.language import ESCAPES, OPERATORS, WORDS, Constraint, Filter, FilterError, Value, quoted
 from roamcast.node.schema.strict_parsing import loses_precision
 
 MAX_TEXT = 65536  # characters read
@@ -33,6 +32,22 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))", re.DOTALL)
+MAX_TOPIC_LENGTH = 200  # characters; a longer text is not repeated in a hint
+
+# Hints for the operators of other languages, by the lowercase token at which parsing failed.
+OPERATOR_HINTS = {
+    "==": "write `=`",
+    "<>": "write `!=`",
+    "&&": "write `and`",
+    "!": "write `!=`, or subscribe without it",
+    "||": "there is no `or`: subscribe once for each alternative",
+    "or": "there is no `or`: subscribe once for each alternative",
+    "not": "there is no `not`: write `!=`",
+    "(": "there are no parentheses: join constraints with `and`, and write a list as `[1, 2]`",
+    "like": "write `prefix`, `suffix` or `contains`",
+    "between": "write `>=` and `<=`, joined with `and`",
+}
+_TOPIC = re.compile(r"[\w$+#*-]+(?:/[\w$+#*. -]*)+|#|\+")
 
 
 class Token(NamedTuple):
@@ -47,11 +62,11 @@ class Token(NamedTuple):
 
 
 def parse(text: str) -> Filter:
-    """Parse a filter. Raises FilterError with the column, the offending token and a hint (see hints.py)."""
+    """Parse a filter. Raises FilterError with the column, the offending token and a hint."""
     try:
         return _Parser(_tokens(text)).filter()
     except _SyntaxError as error:
-        raise FilterError(f"{error.found}; {hints.for_topic(text) or error.hint}") from None
+        raise FilterError(f"{error.found}; {topic_hint(text) or error.hint}") from None
 
 
 class _SyntaxError(FilterError):
@@ -174,7 +189,7 @@ class _Parser:
     def _fail(self, expected: str) -> NoReturn:
         token = self._peek()
         found = "found the end" if token.kind == "end" else f"found `{token.text[:40]}`"
-        hint = hints.OPERATORS.get(token.word) or f"expected {expected}"
+        hint = OPERATOR_HINTS.get(token.word) or f"expected {expected}"
         raise _SyntaxError(f"column {token.column}: {found}", hint)
 
 
@@ -225,3 +240,17 @@ def _bytes(token: Token) -> bytes:
             f"column {token.column}: found `{token.text[:40]}`, which is not bytes; "
             "write pairs of hex digits, as in 0xdeadbeef"
         ) from None
+
+
+def topic_hint(text: str) -> str | None:
+    """Return a hint with the closest filter if the text is an MQTT topic, or else None."""
+    topic = text.strip()
+    if len(topic) > MAX_TOPIC_LENGTH or not _TOPIC.fullmatch(topic):
+        return None
+    literal = re.split(r"[#+*]", topic)[0]
+    condition = f"prefix {quoted(literal)}" if literal != topic else f"= {quoted(topic)}"
+    wider = "" if topic in (literal, f"{literal}#") else ", which matches more than the topic does"
+    if literal == "":
+        return f"this is an MQTT topic; write `*` to match every event{wider}"
+    hint = f"for an attribute called topic, write `topic {condition}`{wider}"
+    return f"this is an MQTT topic, but events have attributes; {hint}"

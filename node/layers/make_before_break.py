@@ -23,10 +23,10 @@ from roamcast.node.core.overlay.exchange.spare_search import (
     REPLY_TIMEOUT,
     Scope,
     SpareSearch,
-    Tree,
     decode_quality,
     encode_quality,
 )
+from roamcast.node.core.overlay.maodv.tree import RootedTree
 from roamcast.node.types import LinkId, Route
 from roamcast.node.util.timers import PeriodicTimer
 
@@ -50,7 +50,7 @@ class MakeBeforeBreak(Component):
         self,
         endpoint: Broadcaster,
         source_router: SourceRouting,
-        tree: Tree,
+        tree: RootedTree,
         qualities: QualityEstimator,
         search: SpareSearch,
     ) -> None:

@@ -31,15 +31,13 @@ class OldEnd:
     """Computes P and sends ACTIVATE."""
 
     def __init__(self, ctx: Context[Routing]) -> None:
-        self._endpoint = ctx.endpoint
-        self._source_router = ctx.source_router
-        self._routing = ctx.routing
+        self._ctx = ctx
         self._saved: BoundedDict[LinkId, list[FilterHash]] = BoundedDict(MAX_RECONFIGURATIONS)
 
     def exclusive_filters(self, lost: LinkId) -> list[FilterHash]:
         """Return P: the hashes of the filters whose only subscriber was the lost link."""
-        deferred = self._routing.deferred_filters(lost)[:MAX_FILTERS_PER_LINK]
-        return [entry.hash for entry in deferred if not self._routing.is_needed(lost, entry.hash)]
+        deferred = self._ctx.routing.deferred_filters(lost)[:MAX_FILTERS_PER_LINK]
+        return [entry.hash for entry in deferred if not self._ctx.routing.is_needed(lost, entry.hash)]
 
     def save_filters(self, lost: LinkId) -> None:
         """Save P before the unsubscriptions are processed: FLUSH can arrive before the tree reports the new link."""
@@ -49,10 +47,10 @@ class OldEnd:
 
     def send_activate(self, lost: LinkId, new: LinkId, path: Path) -> None:
         """[2] Send ACTIVATE to the new end of this side, unless that is this broker."""
-        local = self._endpoint.local.node
+        local = self._ctx.endpoint.local.node
         head_end = reconcile.head_end_index(path, new)
         if head_end is None or local not in (path[0], path[-1]):
-            self._endpoint.dropped("bad_path")
+            self._ctx.endpoint.dropped("bad_path")
             return
         head = path[: head_end + 1]
         tail = path[head_end + 1 :]
@@ -64,7 +62,7 @@ class OldEnd:
         count = max(math.ceil(len(exclusive) / size), 1)  # an empty P is sent too
         for index in range(count):
             fragment = tuple(exclusive[index * size : (index + 1) * size])
-            self._source_router.send(route, wire.InformedActivate(lost, index, count, fragment))
+            self._ctx.source_router.send(route, wire.InformedActivate(lost, index, count, fragment))
 
 
 @dataclass(slots=True)
@@ -94,11 +92,9 @@ class NewEnd:
     """Holds back filters on new links: all until ACTIVATE arrives, and the tagged ones until T_s expires."""
 
     def __init__(self, ctx: Context[Routing], flush: Flush) -> None:
-        self._endpoint = ctx.endpoint
+        self._ctx = ctx
         self._routing = ctx.routing
-        self._table = ctx.table
         self._env = ctx.endpoint.env
-        self._config = ctx.endpoint.config
         self._flush = flush
         self._waiting: dict[LinkId, _WaitingLink] = {}
         self._subscription_timers: dict[LinkId, Timer] = {}  # T_s
@@ -125,7 +121,7 @@ class NewEnd:
 
     def restart_timer(self, link: LinkId) -> None:
         if link in self._waiting:
-            self.wait(link, self._waiting[link].replacement, self._config.activate_wait)
+            self.wait(link, self._waiting[link].replacement, self._ctx.endpoint.config.activate_wait)
 
     def link_lost(self, link: LinkId) -> None:
         self._stop_waiting(link)
@@ -144,7 +140,7 @@ class NewEnd:
     def _activate_received(self, route: Path, message: wire.InformedActivate) -> None:
         lost = LinkId(*message.reconfiguration_id)
         if not lost.has_end(route[0]) or message.index >= message.count:
-            self._endpoint.dropped("bad_path")
+            self._ctx.endpoint.dropped("bad_path")
             return
         reassembly = self.reassemblies.get(lost) or Reassembly()
         reassembly.add(message)
@@ -175,12 +171,12 @@ class NewEnd:
         if waiting is None:
             return
         lost = waiting.replacement.lost
-        tagged = [key for key in exclusive if self._routing.is_needed(link, key) and not self._table.is_local(key)]
+        tagged = [key for key in exclusive if self._routing.is_needed(link, key) and not self._ctx.table.is_local(key)]
         self._env.record(
             "link_activated", reconfiguration_id=str(lost), link=str(link), held_filters=len(tagged), cause=cause
         )
         if tagged:
-            delay = self._config.subscription_timer
+            delay = self._ctx.endpoint.config.subscription_timer
             self._subscription_timers[link] = self._env.call_later(delay, lambda: self._announce_tagged(link))  # [3]
         self._flush.prepare(lost)
         self._routing.release(link, tagged)  # [4]

@@ -23,23 +23,22 @@ class Flush:
     """Sends and forwards FLUSH, and calls `on_flush(lost)` once per reconfiguration."""
 
     def __init__(self, ctx: Context[Routing], on_flush: Callable[[LinkId], None]) -> None:
-        self._channels = ctx.channels
+        self._ctx = ctx
         self._routing = ctx.routing
         self._local = ctx.endpoint.local.node
-        self._mode = ctx.endpoint.config.flush
         self._on_flush = on_flush
         self.seen: SeenSet[LinkId] = SeenSet(MAX_SEEN)
         self.link_handlers: LinkHandlers = {wire.Flush: self.received, wire.SubFlush: self._sub_flush_received}
 
     def prepare(self, lost: LinkId) -> None:
         """Let the next subscriptions carry the FLUSH, in piggyback mode. Call `send` after them."""
-        if self._mode == "piggyback":
+        if self._ctx.endpoint.config.flush == "piggyback":
             self._routing.begin_piggyback(lost)
 
     def send(self, link: LinkId, replacement: Replacement) -> None:
         """[3] Send FLUSH over the new link, unless a SUB has carried it."""
         lost, path = replacement
-        if path is None or self._mode != "path" or head_end_index(path, link) is None:
+        if path is None or self._ctx.endpoint.config.flush != "path" or head_end_index(path, link) is None:
             path = ()
         if link not in self._routing.end_piggyback():
             self._send_behind_subscriptions([link], wire.Flush(lost, path))
@@ -89,4 +88,4 @@ class Flush:
         return index + direction
 
     def _send_behind_subscriptions(self, links: list[LinkId], message: wire.Flush) -> None:
-        self._routing.after_announcements(lambda: self._channels.send(links, message))
+        self._routing.after_announcements(lambda: self._ctx.channels.send(links, message))

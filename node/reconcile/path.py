@@ -60,13 +60,11 @@ class _Report(NamedTuple):
 class ReconfigurationPath(Reconciler):
     def __init__(self, ctx: Context[Routing]) -> None:
         super().__init__()
-        self._endpoint = ctx.endpoint
+        self._ctx = ctx
         self._channels = ctx.channels
-        self._source_router = ctx.source_router
         self._routing = ctx.routing
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
-        self._local = ctx.endpoint.local.node
         self._opening: BoundedDict[LinkId, Replacement] = BoundedDict(MAX_RECONFIGURATIONS)  # by new link
         # At the far old end, by lost link. The tree's report of the new link and PATH_REFUSED arrive in any order.
         self._reported: BoundedDict[LinkId, _Report] = BoundedDict(MAX_RECONFIGURATIONS)
@@ -132,7 +130,7 @@ class ReconfigurationPath(Reconciler):
     # ---- reservation and fallback ----
     def _initiate(self, lost: LinkId, new: LinkId, path: Path) -> None:
         head_end = head_end_index(path, new)
-        if head_end is None or path[0] != self._local:
+        if head_end is None or path[0] != self._ctx.endpoint.local.node:
             self._on_refused(lost, new, path, "unknown")
         elif not self._fits_rec(self._routing.deferred_filters(lost)):
             self._on_refused(lost, new, path, "large")
@@ -156,7 +154,7 @@ class ReconfigurationPath(Reconciler):
 
     def _on_refused(self, lost: LinkId, new: LinkId, path: Path, reason: str) -> None:
         self._env.record("path_refused", reconfiguration_id=str(lost), reason=reason)
-        self._source_router.send(path, wire.PathRefused(lost))
+        self._ctx.source_router.send(path, wire.PathRefused(lost))
         self._fall_back(lost, new, path)
 
     def _refusal_received(self, route: Path, message: wire.PathRefused) -> None:
@@ -168,14 +166,14 @@ class ReconfigurationPath(Reconciler):
             del self._reported[lost]
             self._fall_back(lost, report.new, report.path)
         else:
-            self._endpoint.dropped("bad_path")
+            self._ctx.endpoint.dropped("bad_path")
 
     def _fall_back(self, lost: LinkId, new: LinkId, path: Path) -> None:
         """Continue as an old end of informed link activation."""
         self.pending.restart(lost, self._config.unsubscription_timer)
         if self.new_end.is_waiting(new):
             self.new_end.activate(new, (), "refused")
-        elif new.has_end(self._local):
+        elif new.has_end(self._ctx.endpoint.local.node):
             self.new_end.inform_self(lost)
         else:
             self.old_end.send_activate(lost, new, path)
@@ -196,7 +194,7 @@ class ReconfigurationPath(Reconciler):
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         state = self.reservation.state_of(message.reconfiguration_id)
         if not self._fits_rec(message.add):  # it could not be forwarded
-            self._endpoint.dropped("oversize")
+            self._ctx.endpoint.dropped("oversize")
         elif state is None or not _expects_rec(state, link, message):
             self._unexpected_rec(link, message)
         elif state.is_on_head():

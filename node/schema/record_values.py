@@ -5,9 +5,8 @@ hostile datagram can make a node record.
 """
 
 import sys
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection
 from functools import cache
-from typing import Any
 
 from roamcast.node.schema import messages
 
@@ -181,7 +180,6 @@ DROPPED = {
 }
 
 
-MAX_SHOWN = 16  # characters of an unknown value
 # A reason for closing a channel or dropping a neighbor also appears in the records of its users.
 _CHANNEL = "channel reset overflow malformed out_of_sync"
 _NEIGHBOR = "silent one_way restarted channel idle"
@@ -279,18 +277,3 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         kind: {name: frozenset(known.split() if isinstance(known, str) else known) for name, known in fields.items()}
         for kind, fields in allowed.items()
     }
-
-
-def describe_value(kind: str, field: str, value: str) -> str:
-    """Format an unknown value for a warning."""
-    return f"{kind}.{field} {value[:MAX_SHOWN]!a}"
-
-
-def unknown_values(record: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a description of each unknown enumerated value in a well-formed record."""
-    for field, known in enumerations().get(record["kind"], {}).items():
-        outer, _, inner = field.partition(".")
-        found = [item[inner] for item in record[outer]] if inner else [record[outer]]
-        if inner == "type":
-            found = list(map(schema_type, found))
-        yield from (describe_value(record["kind"], field, value) for value in found if value not in known)

@@ -20,7 +20,7 @@ from roamcast.node.wire.message import Message
 from roamcast.node.wire.messages import CLASSES, Event, TaggedEvent
 
 __all__ = [
-    "EVENTS", "MAX_EVENT", "MAX_FILTER_MESSAGE", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS", "REASONS",
+    "EVENTS", "MAX_EVENT", "MAX_FILTER_MESSAGE", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS",
     "AnyEvent", "Malformed", "forwarded",
     "TooLong", "decode_message", "encode_hop_message", "encode_message", "encoded_size", "event_bytes", "filter_steps",
 ]  # fmt: skip
@@ -33,22 +33,6 @@ MAX_FILTER_STEPS: Final = 3400  # the same for one list of filters; senders spli
 EVENTS: frozenset[type[Message]] = frozenset({Event, TaggedEvent})
 AnyEvent = Event | TaggedEvent
 
-REASONS = (
-    "oversize",  # too many bytes or items
-    "short",  # the header, the MAC or the messages are missing
-    *("magic", "version", "flags", "epoch"),  # this header field is invalid
-    "encrypted",  # but this node has encryption off
-    "unencrypted",  # but this node has encryption on
-    "unauthenticated",  # no MAC, but this node has a key
-    "authenticated",  # a MAC, but this node has no key
-    "key",  # unknown key number
-    "forged",  # wrong MAC
-    "cbor",  # invalid or unsupported CBOR
-    "noncanonical",  # trailing bytes, or a longer encoding than necessary
-    "message",  # not an array that starts with a known message code
-    "scope",  # the message type is not allowed in this position
-    "field",  # a field has the wrong type or is out of bounds
-)
 
 _MAX_HOP_COUNT: Final = 255  # a u8
 _EVENT_FIELDS_OFFSET: Final = 2  # the array's head and EVENT's code take one byte each
@@ -56,7 +40,7 @@ _MAX_CACHED: Final = schema.header().max_datagram  # bytes; a stored event must 
 
 
 class Malformed(Exception):
-    """A received datagram or message is invalid. `reason` is one of REASONS."""
+    """A received datagram or message is invalid. `reason` is a key of `record_values.DROPPED`."""
 
     def __init__(self, reason: str, detail: str = "") -> None:
         super().__init__(f"{reason}: {detail}" if detail else reason)

@@ -11,7 +11,7 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
 from roamcast.node.host.recording.journal_replay import replay
-from roamcast.node.schema import record_values
+from tests.support.record_values import unknown_values
 from tests.support.runs import (
     CHAIN,
     LIBRARY,
@@ -69,7 +69,7 @@ def test_every_record_matches_the_schema(chain, park):
         for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
             last = 0.0
             for record in records.read(file):
-                assert schema.record_errors(record) == list(record_values.unknown_values(record)) == []
+                assert schema.record_errors(record) == list(unknown_values(record)) == []
                 assert record["t"] >= last
                 last = record["t"]
                 seen.add(record["kind"])

@@ -18,10 +18,8 @@ from roamcast.experiments.reproduction.thesis.world import World
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.overlay import optimize
-from roamcast.node.core.overlay.optimize.ci import CostAndInterest
 from roamcast.node.core.overlay.optimize.consensus import Consensus
-from roamcast.node.core.overlay.optimize.heuristic import Heuristic
-from roamcast.node.core.overlay.optimize.mit import MaximumInterestTree
+from roamcast.node.core.overlay.optimize.heuristics import CostAndInterest, Heuristic, MaximumInterestTree
 from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.core.routing_core import OPTIMIZERS

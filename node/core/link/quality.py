@@ -96,7 +96,6 @@ class QualityEstimator:
         self._endpoint = endpoint
         self._neighbors = neighbors
         self._channels = channels
-        self._env = endpoint.env
         self._signals: BoundedDict[NodeId, Trend] = BoundedDict(MAX_PEERS)
         self._retries: BoundedDict[LinkId, _Retries] = BoundedDict(MAX_PEERS)
 
@@ -110,7 +109,7 @@ class QualityEstimator:
             trend = Trend(SIGNAL_TIME_CONSTANT)
             self._signals.put(node, trend)
         self._signals.move_to_end(node)
-        trend.add(self._env.now(), signal)
+        trend.add(self._endpoint.env.now(), signal)
 
     def signal(self, node: NodeId) -> float | None:
         """Return the smoothed signal strength (dBm) of a node, or None if the radio does not report it."""
@@ -136,7 +135,7 @@ class QualityEstimator:
         trend, sent_before, resent_before = self._retries.get(link) or _Retries(Trend(LOSS_TIME_CONSTANT), 0, 0)
         self._retries.put(link, _Retries(trend, sent, resent))
         new = max(sent - sent_before, 0)
-        trend.add(self._env.now(), (resent - resent_before) / max(new, 1), new)
+        trend.add(self._endpoint.env.now(), (resent - resent_before) / max(new, 1), new)
         retries = trend.predict(LOSS_HORIZON) * trend.weight / (trend.weight + PRIOR_SUCCESSES)
         return min(
             self.of_neighbor(link.other_end(self._endpoint.local.node)),

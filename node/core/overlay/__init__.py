@@ -10,14 +10,7 @@ The trees are maodv/, colored/ and fixed/. optimize/ looks for a cheaper tree, a
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from roamcast.node.core.base.interfaces import (
-    HopRelay,
-    LocalNode,
-    Neighborhood,
-    Radio,
-    TreeChannels,
-    TreeListener,
-)
+from roamcast.node.core.base.interfaces import HopRelay, LocalNode, Neighborhood, Radio, TreeChannels, TreeListener
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.types import LinkId, NodeId, Route
 

@@ -9,6 +9,7 @@ Constant changes can prevent every comparison, so a link that stays unchecked fo
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final, Protocol
 
 from roamcast.node import wire
@@ -36,33 +37,19 @@ class _Snapshot:
         self.added = 0  # of these, the new ones
 
 
+@dataclass(slots=True)
 class _LinkState:
-    __slots__ = (
-        "link",
-        "neighbor",
-        "position",
-        "ahead",
-        "behind",
-        "checked_at",
-        "request_after",
-        "backoff",
-        "reply_after",
-        "sent",
-        "snapshot",
-    )
-
-    def __init__(self, link: LinkId, neighbor: NodeId, now: float) -> None:
-        self.link = link
-        self.neighbor = neighbor
-        self.position = 0  # channel position after the last message about filters received
-        self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
-        self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
-        self.checked_at = now  # when a digest last agreed, or a snapshot was asked for
-        self.request_after = 0.0
-        self.backoff = MIN_BACKOFF
-        self.reply_after = 0.0
-        self.sent = 0  # channel position after the last snapshot sent
-        self.snapshot: _Snapshot | None = None
+    link: LinkId
+    neighbor: NodeId
+    checked_at: float  # when a digest last agreed, or a snapshot was asked for
+    position: int = 0  # channel position after the last message about filters received
+    ahead: tuple[int, float] = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
+    behind: tuple[int, float] = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
+    request_after: float = 0.0
+    backoff: float = MIN_BACKOFF
+    reply_after: float = 0.0
+    sent: int = 0  # channel position after the last snapshot sent
+    snapshot: _Snapshot | None = None
 
 
 class TableOwner(Protocol):

@@ -26,9 +26,9 @@ from roamcast.node import schema, wire
 from roamcast.node.environment import Runtime
 from roamcast.node.layers.durable.cursor import Cursor, LogPosition
 from roamcast.node.layers.durable.links import CLOCK_DRIFT
+from roamcast.node.layers.durable.log_server import GAPS, Entry, Kind
 from roamcast.node.layers.durable.own_filters import changes_message
 from roamcast.node.layers.durable.reorder_buffer import ReorderBuffer
-from roamcast.node.layers.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.layers.durable.sink import Arrival, Sink
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.fsm import State

@@ -7,6 +7,8 @@ either with the event or with a gap. It may omit an event from before the start 
 
 import math
 from contextlib import suppress
+from enum import IntEnum
+from typing import NamedTuple
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base import stored_event
@@ -15,10 +17,9 @@ from roamcast.node.layers.durable.chain_table import ChainTable
 from roamcast.node.layers.durable.cursor import LogPosition
 from roamcast.node.layers.durable.links import CLOCK_DRIFT
 from roamcast.node.layers.durable.log import MARKER, STUB_PREFIX, PublicationLog
-from roamcast.node.layers.durable.reply_entry import GAPS, Entry, Kind
 from roamcast.node.layers.signatures import Signatures
 from roamcast.node.storage import Row
-from roamcast.node.types import Peer
+from roamcast.node.types import Epoch, Peer
 from roamcast.node.wire.events import MAX_AGE
 from roamcast.node.wire.options import options_of
 
@@ -32,6 +33,29 @@ MAX_BATCH_BYTES = 16 << 10
 MAX_ENTRIES = schema.bound("LOG_REPLY", "entries")
 # An encoded entry takes about this many bytes beside its data, for its kind, id and age.
 ENTRY_BYTES = 16
+
+
+class Kind(IntEnum):
+    EVENT = 0  # an encoded event, or its last part
+    PART = 1  # any other part of an encoded event
+    HELD = 2  # an event that the subscriber has already
+    # A gap from the previous entry up to this one. The names are those of `GAP_REASONS`.
+    OVERFLOW = 3
+    EXPIRED = 4
+    LOG_LOST = 5
+    RESTORED = 6  # the log has forgotten events from before the start of this epoch, whose age the entry has
+
+
+# These kinds of entry stand for a span of missing events.
+GAPS = Kind.OVERFLOW, Kind.EXPIRED, Kind.LOG_LOST
+
+
+class Entry(NamedTuple):
+    kind: int
+    epoch: Epoch
+    sequence: int
+    age: int  # real ms, at least
+    data: bytes
 
 
 class LogServer:

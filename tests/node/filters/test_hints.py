@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import filters
-from roamcast.node.filters import hints
+from roamcast.node.filters import parser
 
 TRANSLATED = {
     "a/#": 'topic prefix "a/"',
@@ -66,7 +66,7 @@ def test_any_text_parses_or_raises_filter_error(text):
 
 
 def test_long_texts_get_no_hint():
-    assert "MQTT" not in refusal("a/" * hints.MAX_TOPIC_LENGTH)
+    assert "MQTT" not in refusal("a/" * parser.MAX_TOPIC_LENGTH)
 
 
 @pytest.mark.parametrize(
@@ -78,4 +78,4 @@ def test_other_foreign_syntax_is_refused_with_its_column(text):
 
 @pytest.mark.parametrize(("topic", "is_exact"), [("a/b", True), (" a/# ", True), ("#", True), ("a/+/#", False)])
 def test_the_hint_warns_only_if_the_filter_is_wider_than_the_topic(topic, is_exact):
-    assert hints.for_topic(topic).endswith("matches more than the topic does") != is_exact
+    assert parser.topic_hint(topic).endswith("matches more than the topic does") != is_exact

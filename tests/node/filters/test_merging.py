@@ -1,6 +1,7 @@
 """Perfect mergers of a set of filters."""
 
-from roamcast.node.filters import Constraint, Filter, mergers, parse
+from roamcast.node.filters import Constraint, Filter, parse
+from tests.node.support.mergers import mergers
 
 
 def merged(*texts):

@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node import schema, wire
+from roamcast.node import schema
 from roamcast.node.schema import record_values
-from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations, unknown_values
+from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations
+from tests.node.support.malformed import REASONS
+from tests.support.record_values import unknown_values
 
 NODE = Path(__file__).parents[3] / "node"
 # Free text: names, hashes and sentences.
@@ -100,7 +102,7 @@ def test_a_number_has_the_range_of_its_name_or_else_that_of_its_type():
 
 def test_each_reason_of_the_link_layer_is_known_in_the_records_of_its_users():
     known = enumerations()
-    assert set(wire.REASONS) <= known["traffic"]["dropped.reason"]
+    assert set(REASONS) <= known["traffic"]["dropped.reason"]
     assert known["event_rejected"]["reason"] <= known["traffic"]["dropped.reason"]
     assert (
         {"silent", "one_way", "restarted", "channel"}

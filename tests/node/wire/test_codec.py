@@ -12,6 +12,7 @@ from roamcast.node.filters import parse
 from roamcast.node.schema import canonical
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.mac import MAC_CONTEXT
+from tests.node.support.malformed import REASONS
 from tests.node.support.message_strategies import as_cbor, hop_messages, inside_messages
 
 LOCAL = Peer(17, 3)
@@ -64,7 +65,7 @@ def test_every_byte_changed_to_every_value():
             assert outcome(cache, datagram[:place]) == "cbor"
             for byte in range(256):
                 changed = datagram[:place] + bytes([byte]) + datagram[place + 1 :]
-                if outcome(cache, changed) not in wire.REASONS:
+                if outcome(cache, changed) not in REASONS:
                     assert cbor2.dumps(as_cbor(cache(changed, False).messages)) == changed[16:]
 
 

@@ -16,6 +16,7 @@ from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.filter_strategies import filters
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
+from tests.node.support.malformed import REASONS
 from tests.node.support.message_strategies import hop_messages, inside_messages, peers
 
 LOCAL = Peer(17, 3)
@@ -35,7 +36,7 @@ def datagram(*items: object, flags: int = 0, epoch: int = 3, magic: bytes = b"Rc
 def reason(data: bytes, mac: wire.MacContext | None = None) -> str:
     with pytest.raises(wire.Malformed) as found:
         verify_and_decode(data, mac)
-    assert found.value.reason in wire.REASONS
+    assert found.value.reason in REASONS
     return found.value.reason
 
 
@@ -416,8 +417,8 @@ def test_the_largest_filter_fits_a_message():
 
 
 def test_reasons_are_slugs():
-    assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS)
-    assert len(set(wire.REASONS)) == len(wire.REASONS)
+    assert all(re.fullmatch("[a-z]+", one) for one in REASONS)
+    assert len(set(REASONS)) == len(REASONS)
     assert str(wire.Malformed("field", "RESET.link_token is wrong")) == "field: RESET.link_token is wrong"
 
 

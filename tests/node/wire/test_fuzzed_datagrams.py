@@ -15,6 +15,7 @@ from roamcast.node import filters, schema, wire
 from roamcast.node.core.routing.local_clients import MAX_PAYLOAD
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
+from tests.node.support.malformed import REASONS
 from tests.node.support.message_strategies import as_cbor, hop_messages, inside_messages, peers
 
 LOCAL = Peer(17, 3)
@@ -55,7 +56,7 @@ def survives(data: bytes, mac: wire.MacContext | None = None) -> bool:
     try:
         found = verify_and_decode(data, mac)
     except wire.Malformed as error:
-        assert error.reason in wire.REASONS
+        assert error.reason in REASONS
         return False
     assert wire.encode(found.sender, found.counter, found.messages, mac) == data
     assert data.startswith(cbor2.dumps(as_cbor(found.messages)), len(HEADER))
@@ -66,7 +67,7 @@ def message_survives(data: bytes) -> bool:
     try:
         found = wire.decode_message(data)
     except wire.Malformed as error:
-        assert error.reason in wire.REASONS
+        assert error.reason in REASONS
         return False
     assert wire.encode_message(found) == cbor2.dumps(as_cbor(found)) == data
     return True

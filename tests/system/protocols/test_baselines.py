@@ -6,10 +6,10 @@ from collections import Counter
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.node.schema.record_values import unknown_values
 from tests.support import runs
 from tests.support.command import ENVIRONMENT, here, roamcast
 from tests.support.netns import LIMITS, needs_netns
+from tests.support.record_values import unknown_values
 
 pytestmark = pytest.mark.extended
 

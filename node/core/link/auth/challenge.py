@@ -17,11 +17,11 @@ import math
 from collections import deque
 from dataclasses import dataclass, field
 from hashlib import blake2s
-from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import Radio
 from roamcast.node.core.link.auth.keys import Key
+from roamcast.node.core.link.handshake_budget import HandshakeBudget
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 
@@ -75,14 +75,6 @@ _BEACONS = (wire.Hello, wire.News, wire.Beat)
 _HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))
 
 type Messages = tuple[wire.Message, ...]
-
-
-class Budget(Protocol):
-    """The airtime for handshakes; see link/handshake_budget.py."""
-
-    def beacon_heard(self, sender: NodeId) -> None: ...
-    def try_unicast(self) -> bool: ...
-    def broadcast_interval(self, reply_bytes: int) -> float: ...
 
 
 @dataclass(slots=True)
@@ -145,7 +137,7 @@ def _nonce_generator(seed: bytes, key: Key) -> blake2s:
 class Challenges:
     """Filters datagrams after the MAC check. Sends only in response to a datagram, and sets no timers."""
 
-    def __init__(self, endpoint: Radio, key: Key, budget: Budget) -> None:
+    def __init__(self, endpoint: Radio, key: Key, budget: HandshakeBudget) -> None:
         self._endpoint = endpoint
         self._env = env = endpoint.env
         self._interval = endpoint.config.hello_interval

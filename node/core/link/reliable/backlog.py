@@ -18,6 +18,7 @@ from typing import Final
 
 from roamcast.node.core.link.fair_queue import FairQueue
 from roamcast.node.core.link.reliable.segment import MAX_FRAGMENT_BYTES, QueuedMessage, Segment
+from roamcast.node.environment import Runtime
 
 # Backfill and carried events share this flow. It is negative and differs from NO_EVENT, so nothing else has it.
 BACKFILL_FLOW: Final = -2
@@ -37,6 +38,8 @@ BURST_TOLERANCE: Final = 8
 # For this multiple of the target after a drop, any delay above the target causes further drops. The overload has
 # probably not ended, so the queue must not build up again.
 RELAPSE_TIME: Final = 8
+# A wait of less than this many seconds is not counted, because a real host takes about that long to process an event.
+MIN_DELAY: Final = 0.005
 
 
 class DelayControl:
@@ -193,3 +196,44 @@ class Backlog:
         self._queue.remove(message.number)
         self.bytes -= message.size
         self._on_drop(message.event_id, reason)
+
+
+class QueueStats:
+    """Writes `queueing` `interval` seconds after an event has waited in any backlog or was dropped, and only then."""
+
+    def __init__(self, env: Runtime, interval: float, queued: Callable[[], int]) -> None:
+        """`queued` returns the number of messages that are waiting."""
+        self._env = env
+        self._interval = interval
+        self._queued = queued
+        self._events = self._dropped = 0
+        self._total_delay = self._max_delay = 0.0
+
+    def waited(self, delay: float) -> None:
+        """Count an event that is sent after `delay` seconds."""
+        if delay < MIN_DELAY:
+            return
+        self._schedule()
+        self._events += 1
+        self._total_delay += delay
+        self._max_delay = max(self._max_delay, delay)
+
+    def dropped(self) -> None:
+        self._schedule()
+        self._dropped += 1
+
+    def _schedule(self) -> None:
+        if not self._events and not self._dropped:
+            self._env.call_later(self._interval, self._report)
+
+    def _report(self) -> None:
+        self._env.record(
+            "queueing",
+            events=self._events,
+            mean_delay=round(self._total_delay / max(self._events, 1), 6),
+            max_delay=round(self._max_delay, 6),
+            queued=self._queued(),
+            dropped=self._dropped,
+        )
+        self._events = self._dropped = 0
+        self._total_delay = self._max_delay = 0.0

@@ -33,10 +33,9 @@ from roamcast.node.core.base.interfaces import AckListener, ChannelOwner, LinkLi
 from roamcast.node.core.link.airtime import broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.core.link.congestion import CongestionMonitor, Pacer
 from roamcast.node.core.link.fair_queue import flow_of_message
-from roamcast.node.core.link.reliable.backlog import BACKFILL_FLOW, Backlog
+from roamcast.node.core.link.reliable.backlog import BACKFILL_FLOW, Backlog, QueueStats
 from roamcast.node.core.link.reliable.bundler import Bundler
 from roamcast.node.core.link.reliable.channel import MAX_WINDOW, SEQUENCE_SPACE, Channel, SentSegment
-from roamcast.node.core.link.reliable.queue_stats import QueueStats
 from roamcast.node.core.link.reliable.segment import (
     ACK_BYTES,
     BUFFERED,

@@ -9,20 +9,21 @@ and never from within `send`. A failure does not prove a loss, since only the ac
 receiver acknowledges every copy, and passes only the first to its handler, within DUPLICATE_WINDOW.
 
 On a loaded channel, the messages to a neighbor form *blocks*. The first of a block needs an immediate acknowledgement,
-which measures the round trip and reveals a departure. The neighbor may delay the others (delayed_acks.py), and each of
-those gets a single try.
+which measures the round trip and reveals a departure. The neighbor may delay the others, and each of those gets a
+single try.
 """
 
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
+from typing import Final
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.core.base.component import Component, HopHandlers
 from roamcast.node.core.base.interfaces import Neighborhood, Radio
 from roamcast.node.core.link.airtime import broadcast_cost, transfer_cost
 from roamcast.node.core.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionMonitor
-from roamcast.node.core.link.unicast.delayed_acks import DELAY_UNIT, NUMBER_MASK, DelayedAcks, earlier_numbers
 from roamcast.node.environment import Timer
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
@@ -44,7 +45,7 @@ MAX_IN_FLIGHT = 128
 # This many message numbers are remembered per neighbor. A retry follows within moments, so few other messages come in
 # between.
 DUPLICATE_WINDOW = 64
-# Numbers and timeouts are remembered for this many nodes, as many as the neighbor table holds.
+# Numbers, timeouts and delayed acknowledgements are kept for this many nodes, as many as the neighbor table holds.
 MAX_PEERS = 256
 # After this many timeouts in a row, which are the tries of two messages, further tries to the neighbor are
 # rate-limited. The radio retries each of them while all other frames wait.
@@ -61,6 +62,14 @@ BLOCK_MESSAGES = 8
 ACK_DELAY = 0.7
 
 type Handler = Callable[[Peer, wire.Message], None]
+# RELAY gives the delay in this unit, in seconds.
+DELAY_UNIT: Final = 0.01
+# RELAY_ACK gives this many of the lowest bytes of each earlier number, which tell the messages in flight apart.
+NUMBER_BYTES: Final = 2
+# This mask selects those bytes.
+NUMBER_MASK: Final = (1 << 8 * NUMBER_BYTES) - 1
+# One RELAY_ACK covers at most this many earlier messages, as its schema allows.
+MAX_EARLIER: Final = schema.bound("RELAY_ACK", "earlier") // NUMBER_BYTES
 
 
 @dataclass(slots=True)
@@ -291,3 +300,46 @@ class Relay(Component):
         put_newest(self._seen, sender.node, seen, MAX_PEERS)
         if seen.add_if_new((sender.epoch, envelope.number), self._env.now()):
             handler(sender, envelope.message)
+
+
+@dataclass(slots=True)
+class _Waiting:
+    numbers: list[int]
+    timer: Timer
+
+
+def earlier_numbers(ack: wire.RelayAck) -> set[int]:
+    """Return the lowest bits, by NUMBER_MASK, of the further numbers that an acknowledgement covers."""
+    starts = range(0, len(ack.earlier), NUMBER_BYTES)
+    return {int.from_bytes(ack.earlier[start : start + NUMBER_BYTES], "big") for start in starts}
+
+
+class DelayedAcks:
+    """Acknowledges each RELAY, at once or within the delay that it allows, like the block ack of IEEE 802.11.
+
+    On a loaded channel, an acknowledgement for each message costs far more than its own airtime, because it collides
+    with hidden terminals and causes retries. A delayed one leaves with the next immediate one for that sender, or when
+    the delay is over.
+    """
+
+    def __init__(self, endpoint: Radio) -> None:
+        self._endpoint = endpoint
+        self._waiting: dict[NodeId, _Waiting] = {}
+
+    def acknowledge(self, sender: NodeId, envelope: wire.Relay) -> None:
+        waiting = self._waiting.get(sender)
+        if waiting is not None:
+            waiting.numbers.append(envelope.number)
+            if not envelope.ack_delay or len(waiting.numbers) > MAX_EARLIER:
+                self._send(sender)
+        elif envelope.ack_delay and len(self._waiting) < MAX_PEERS:
+            timer = self._endpoint.env.call_later(DELAY_UNIT * envelope.ack_delay[0], partial(self._send, sender))
+            self._waiting[sender] = _Waiting([envelope.number], timer)
+        else:
+            self._endpoint.unicast(sender, wire.RelayAck(envelope.number))
+
+    def _send(self, sender: NodeId) -> None:
+        waiting = self._waiting.pop(sender)
+        waiting.timer.cancel()
+        earlier = b"".join([(number & NUMBER_MASK).to_bytes(NUMBER_BYTES, "big") for number in waiting.numbers[:-1]])
+        self._endpoint.unicast(sender, wire.RelayAck(waiting.numbers[-1], earlier))

@@ -20,8 +20,7 @@ class Joiner:
 
     def __init__(self, ctx: Context) -> None:
         self._endpoint = ctx.endpoint
-        self._neighbors = ctx.neighbors
-        self._relay = ctx.relay
+        self._ctx = ctx
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
         self.asked: LinkId | None = None  # the link of the pending request
@@ -33,7 +32,7 @@ class Joiner:
     def start(self) -> None:
         """Ask the best neighbor not yet asked in this round. If none is left, pause and begin a new round."""
         known = {**self.depths, self._config.root: 0}
-        untried = [node for node in known if node in self._neighbors.two_way and node not in self._tried]
+        untried = [node for node in known if node in self._ctx.neighbors.two_way and node not in self._tried]
         self._redirects = 0
         if untried:
             best = min(untried, key=lambda node: (known[node], self._env.random.random()))
@@ -54,7 +53,7 @@ class Joiner:
             self._timer.cancel()
         self._timer = self._env.call_later(2 * self._config.hop_delay_max + TIMEOUT_MARGIN, self.start)
         self.asked = LinkId.between(self._endpoint.local.node, node, self._env.random.getrandbits(32))
-        self._relay.send(node, wire.AskPlace(self.asked.link_token))
+        self._ctx.relay.send(node, wire.AskPlace(self.asked.link_token))
 
     def pointer_received(self, sender: Peer, message: wire.Pointer) -> None:
         if self.asked != LinkId.between(self._endpoint.local.node, sender.node, message.link_token):
@@ -62,7 +61,7 @@ class Joiner:
             return
         self._redirects += 1
         child = message.child
-        if child is not None and child in self._neighbors.two_way and self._redirects < self._config.diameter:
+        if child is not None and child in self._ctx.neighbors.two_way and self._redirects < self._config.diameter:
             self._ask(child)
         else:
             self.start()

@@ -28,8 +28,7 @@ class Proposals:
 
     def __init__(self, ctx: Context, tree: NewTree) -> None:
         self._endpoint = ctx.endpoint
-        self._neighbors = ctx.neighbors
-        self._channels = ctx.channels
+        self._ctx = ctx
         self._local = ctx.endpoint.local.node
         self._config = ctx.endpoint.config
         self._tree = tree
@@ -71,7 +70,7 @@ class Proposals:
             return "no_cycle"
         if not self.allowed or self.role is not None or message.color != self._tree.color:
             return "busy"
-        if index in (0, last) and cycle[last - index] not in self._neighbors.two_way:
+        if index in (0, last) and cycle[last - index] not in self._ctx.neighbors.two_way:
             return "unreachable"
         if index == last and self._link_to(cycle[0]) is not None:  # no parallel links
             return "no_cycle"
@@ -88,7 +87,7 @@ class Proposals:
         if index == last:
             self._send_to_root(wire.Proposed(message.color, message.link_token, message.first_below, 0))
         else:
-            self._channels.send([after], message)
+            self._ctx.channels.send([after], message)
         return None
 
     def _link_to(self, node: NodeId) -> LinkId | None:
@@ -106,6 +105,6 @@ class Proposals:
         if self._local == self._config.root and len(self.ready) < MAX_EXCHANGES:
             self.ready.setdefault(message.link_token, message.first_below)
         elif self._local != self._config.root and parent is not None:
-            self._channels.send([parent], message._replace(hop_count=message.hop_count + 1))
+            self._ctx.channels.send([parent], message._replace(hop_count=message.hop_count + 1))
         else:
             self._endpoint.dropped("no_exchange")

@@ -31,9 +31,7 @@ class CycleLinks(NamedTuple):
 class Colors:
     def __init__(self, ctx: Context, links: CycleLinks) -> None:
         self._env = ctx.endpoint.env
-        self._config = ctx.endpoint.config
-        self._order = ctx.order
-        self._channels = ctx.channels
+        self._ctx = ctx
         self._routing = ctx.routing
         self._links = links
         self.gray = False  # this side's SEPARATOR has passed on its way to the old link
@@ -71,7 +69,7 @@ class Colors:
         else:
             self._queue.append((self._env.now(), event))
             self._queue_bytes += size_of(event)
-            if self._queue_bytes > self._config.channel_queue:
+            if self._queue_bytes > self._ctx.endpoint.config.channel_queue:
                 self.abandon_order("queue_full")
 
     def _route(self, link: LinkId, event: AnyEvent, gray: bool) -> None:
@@ -86,19 +84,19 @@ class Colors:
         """Send the event being routed, wrapped in GRAY where the receiver cannot infer its color."""
         outward = self._links.outward
         if self._event_is_gray and not self.drained and outward != self._links.new and outward in links:
-            self._channels.send([outward], wire.Gray(self._links.new.link_token, event))
+            self._ctx.channels.send([outward], wire.Gray(self._links.new.link_token, event))
             links = [link for link in links if link != outward]
         if links:
-            self._channels.send(links, event)
+            self._ctx.channels.send(links, event)
 
     def _must_queue(self) -> bool:
         if self._order_abandoned:
             return False
-        if self._order == "none":
+        if self._ctx.order == "none":
             # Not in the thesis. A subscription may have crossed the old link and not reached this broker yet. Its
             # subscriber would receive black events and then lose gray ones. The first SEPARATOR follows it.
             return not self.gray
-        if self._order == "fifo":
+        if self._ctx.order == "fifo":
             return not self.other_side_drained  # rule 6
         return not self.drained  # rule 7
 
@@ -116,7 +114,7 @@ class Colors:
 
     def abandon_order(self, reason: str) -> None:
         """Route the queued events now and queue no more, since reordering is better than loss."""
-        if self._order != "none" and not self._order_abandoned:
+        if self._ctx.order != "none" and not self._order_abandoned:
             self._env.record(
                 "ordering_abandoned", new_link=str(self._links.new), reason=reason, events=len(self._queue)
             )

@@ -48,7 +48,6 @@ class Exchange:
         self._ctx = ctx
         self._endpoint = ctx.endpoint
         self._env = ctx.endpoint.env
-        self._channels = ctx.channels
         self._tree = ctx.tree
         self._routing = ctx.routing
         self._local = ctx.endpoint.local.node
@@ -163,7 +162,7 @@ class Exchange:
         else:
             refusal = self._lock(Plan(LinkId.between(cycle[0], cycle[-1], token), cycle, message.old, index))
         if refusal:
-            self._channels.send([link], wire.Abort(token, refusal, False))
+            self._ctx.channels.send([link], wire.Abort(token, refusal, False))
 
     def _lock(self, plan: Plan) -> str:
         """Lock this broker, forward LOCK and return "", or return the reason for refusing."""
@@ -211,11 +210,11 @@ class Exchange:
         """Keep the channel open for its last retransmissions and acknowledgements."""
         if evicted := self._closing.put(link, self._env.call_later(self._timeout, lambda: self._close(link))):
             evicted[1].cancel()
-            self._channels.close(evicted[0])
+            self._ctx.channels.close(evicted[0])
 
     def _close(self, link: LinkId) -> None:
         self._closing.pop(link).cancel()
-        self._channels.close(link)
+        self._ctx.channels.close(link)
 
 
 def _is_cycle(cycle: Route, old: int) -> bool:

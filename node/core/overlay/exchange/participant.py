@@ -84,11 +84,8 @@ class Participant:
         self._endpoint = ctx.endpoint
         self._env = ctx.endpoint.env
         self._channels = ctx.channels
-        self._interceptor = ctx.interceptor
-        self._tree = ctx.tree
+        self._ctx = ctx
         self._routing = ctx.routing
-        self._table = ctx.table
-        self._listener = ctx.listener
         self.plan = plan
         self.links = links
         self._on_end = on_end
@@ -104,7 +101,7 @@ class Participant:
         self._early: list[wire.Message] = []
         self._locked_at = self._env.now()
         self._start_timer()
-        self._interceptor.handler = self._send_for_routing
+        self._ctx.interceptor.handler = self._send_for_routing
         self._routing.reconfiguring = True
 
     def is_on_cycle(self, link: LinkId) -> bool:
@@ -158,7 +155,7 @@ class Participant:
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
         elif type(message) is wire.SubFlush and self._is_events_only(link):  # T_u replaces the dropped FLUSH
-            self._listener.link_message(link, wire.Sub(message.filters, message.since))
+            self._ctx.listener.link_message(link, wire.Sub(message.filters, message.since))
         elif link == self.links.new:
             return self._intercept_on_new_link(message)
         elif not self._is_events_only(link) or type(message) not in wire.TABLE_UPDATES | {wire.Stop}:
@@ -309,7 +306,7 @@ class Participant:
 
     def _end_relaying(self) -> None:
         self._relaying_ended = True
-        entries = tuple(self._table.filters_of(self.links.new))[:MAX_FILTERS_PER_LINK]  # empty except at a new end
+        entries = tuple(self._ctx.table.filters_of(self.links.new))[:MAX_FILTERS_PER_LINK]  # empty except at a new end
         for start in range(0, len(entries) + 1, MAX_END_HASHES):
             self._send_outward(wire.End(self.token, entries[start : start + MAX_END_HASHES]))
 
@@ -340,7 +337,7 @@ class Participant:
 
     def _commit(self) -> None:
         links = self.links
-        if not self._tree.commit(self.plan):
+        if not self._ctx.tree.commit(self.plan):
             self.abort("link_lost")
             return
         self._enter(Phase.COMMITTED)
@@ -349,17 +346,17 @@ class Participant:
         if links.is_old_end:  # step 5
             self._send_inward(wire.Unlock(self.token))
             self._routing.remove_link(links.inward)
-            self._listener.retired(links.inward)
+            self._ctx.listener.retired(links.inward)
         self._routing.reset_backfill(links.outward)
         if self._peer_ended:
             self._routing.reannounce(links.new, frozenset(self._peer_entries), self._must_request_backfill)
         self._send_outward(wire.Unlock(self.token))
         if links.is_new_end:
-            self._listener.adopted(links.new)
+            self._ctx.listener.adopted(links.new)
             if self._must_send_backfill:
-                self._routing.handle_sub(links.new, list(self._table.filters_of(links.new).values()), MAX_SINCE)
+                self._routing.handle_sub(links.new, list(self._ctx.table.filters_of(links.new).values()), MAX_SINCE)
             for message in self._early:
-                self._listener.link_message(links.new, message)
+                self._ctx.listener.link_message(links.new, message)
 
     # ---- refusal and fallback ----
     def abort_received(self, link: LinkId, message: wire.Abort) -> bool:
@@ -395,7 +392,7 @@ class Participant:
     def _stop(self) -> None:
         self._enter(Phase.FINISHED)
         self._timer.cancel()
-        self._interceptor.handler = self._routing.blocked_link = None
+        self._ctx.interceptor.handler = self._routing.blocked_link = None
         self._routing.reconfiguring = False
 
     def _report(self, outcome: str) -> None:

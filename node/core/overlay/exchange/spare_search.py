@@ -5,20 +5,15 @@
 3. The child picks the best spare link. Its end in the subtree starts the exchange, on TAKE_SPARE if it is a descendant.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.core.base.component import Component
-from roamcast.node.core.base.interfaces import (
-    Exchanger,
-    Neighborhood,
-    Radio,
-    SourceRouting,
-    TreeView,
-)
+from roamcast.node.core.base.interfaces import Exchanger, Neighborhood, Radio, SourceRouting
 from roamcast.node.core.link.quality import QualityEstimator
+from roamcast.node.core.overlay.maodv.tree import RootedTree
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, tree_path
 from roamcast.node.util.containers import ExpiringSet
 
@@ -30,17 +25,6 @@ REPLY_TIMEOUT = 0.02  # s per hop of the search
 JITTER = 0.004  # s, so that the receivers of a broadcast do not collide
 MAX_FORWARDED = 32  # remembered SCOUTs
 MAX_REACH = 32  # Most hops below the child end at which a spare link may start.
-
-
-class Tree(TreeView, Protocol):
-    """This node's position in the tree."""
-
-    @property
-    def root_path(self) -> Route: ...
-
-    @property
-    def links(self) -> Mapping[NodeId, LinkId]:
-        """Open tree links by their far end."""
 
 
 class Scope(NamedTuple):
@@ -69,7 +53,7 @@ class SpareSearch(Component):
         endpoint: Radio,
         neighbors: Neighborhood,
         source_router: SourceRouting,
-        tree: Tree,
+        tree: RootedTree,
         qualities: QualityEstimator,
         exchanger: Exchanger,
     ) -> None:

@@ -4,8 +4,7 @@ Any two brokers can reach each other by routed unicast, and the changes are brok
 
     endpoint    sends to addresses, and keeps the global cache of brokers
     neighbors   requests to any broker, and keepalives between connected ones
-    tree        each broker's knowledge of its siblings and ancestors
-    adoption    the degree bound
+    tree        each broker's knowledge of its siblings and ancestors, and the degree bound
     repair      local, global and root-specific repair
     merge       bootstrap from the seeds, and merging of trees
 

@@ -36,8 +36,7 @@ class Merge:
     """Runs a round of pings every `leader_interval`, and reports other trees to the leader."""
 
     def __init__(self, ctx: Context, tree: RootedTree, neighbors: RoutedNeighbors, repair: Repair) -> None:
-        self._endpoint = ctx.endpoint
-        self._channels = ctx.channels
+        self._ctx = ctx
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
         self._tree = tree
@@ -73,14 +72,14 @@ class Merge:
 
     def _seed_failed(self, seed: _Seed) -> None:
         seed.failures += 1
-        if self._endpoint.limiter.should_log(("seed_unreachable", seed.address)):
+        if self._ctx.endpoint.limiter.should_log(("seed_unreachable", seed.address)):
             seed.reported = True
             self._env.record("seed_unreachable", address=str(seed), attempts=seed.failures)
 
     def on_ping(self, sender: Peer, ping: wire.Ping) -> None:
-        if self._endpoint.limiter.allow("peer_requests"):
+        if self._ctx.endpoint.limiter.allow("peer_requests"):
             contacts = self._cache.sample(SHARED_CONTACTS, (sender.node,), fresh=True)
-            self._endpoint.unicast(sender.node, wire.Pong(ping.request, self._tree_id(), contacts))
+            self._ctx.endpoint.unicast(sender.node, wire.Pong(ping.request, self._tree_id(), contacts))
             self._compare(sender.node, ping.leader)
 
     def _on_pong(self, node: NodeId, pong: wire.Pong) -> None:
@@ -104,5 +103,5 @@ class Merge:
             return
         if tree.parent is None:
             self._repair.merge(message.contact)
-        elif self._endpoint.limiter.allow("offers_to_parent"):
-            self._channels.send([tree.links[tree.parent]], message)
+        elif self._ctx.endpoint.limiter.allow("offers_to_parent"):
+            self._ctx.channels.send([tree.links[tree.parent]], message)

@@ -10,7 +10,7 @@ parents     the cost of a link, and the neighbors that look best as parents
 dense_cell  fewer replies and random backoff among many neighbors
 merge       discovery of a link to another tree (OFFER)
 join        loop-free activation of the link that a repair or merge selected (JOIN, GRANT, REFUSE, ACTIVATE, REPLACED)
-height      the order of the nodes that lets a join be granted locally
+state       the states of a node, and the order of heights that lets a join be granted locally
 reroot      pointer reversal in a planned exchange (TURN)
 
 The *leader* is the root of a tree. An *orphan* has lost its parent, and acts as its subtree's root during the repair;

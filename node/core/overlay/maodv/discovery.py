@@ -108,7 +108,6 @@ class RouteDiscovery:
     def __init__(self, ctx: Context, tree: TreeNode, join: Join, listener: DiscoveryListener) -> None:
         self._ctx = ctx
         self._endpoint = ctx.endpoint
-        self._relay = ctx.relay
         self._env = ctx.endpoint.env
         self._local = ctx.endpoint.local.node
         self._tree = tree
@@ -153,7 +152,7 @@ class RouteDiscovery:
         if not self._admit(message) or not self._listener.should_rebroadcast(route[0], len(route)):
             return
         forwarded = message._replace(route=(*route, self._local))
-        jitter = self._env.random.random() * FORWARD_JITTER * self._relay.slowdown() ** 2
+        jitter = self._env.random.random() * FORWARD_JITTER * self._ctx.relay.slowdown() ** 2
         self._env.call_later(jitter, lambda: self._endpoint.broadcast(forwarded))
 
     def _offer_to_repair(self, message: wire.Rreq, crossing: int) -> None:
@@ -200,7 +199,7 @@ class RouteDiscovery:
         elif index + 1 < len(way_back):
             request_id = message.route[0], message.request
             if self._listener.should_forward_reply(request_id, candidate_of(message)):
-                self._relay.send(way_back[index + 1], message)
+                self._ctx.relay.send(way_back[index + 1], message)
         elif search is None or not search.has_sent(message.request):
             self._endpoint.dropped("late")
         elif len(search.candidates) >= MAX_CANDIDATES:

@@ -6,7 +6,7 @@ overlap: two orphans of equal depth can adopt each other. This handshake replace
     r ---- route ---- P ==== Q ---- walk ---- h      r joins the tree of root h over the new link P-Q
 
 1. JOIN follows its route down from r to Q. It then walks up the parent pointers, recording each node.
-2. The first node that is high enough above r (height.py) answers GRANT, which raises the nodes on its way back to Q.
+2. The first node that is high enough above r (state.py) answers GRANT, which raises the nodes on its way back to Q.
    Q adds the new link's token. If no node is high enough, h rises and grants. It answers REFUSE instead while its own
    JOIN is pending, or if it is an orphan with a higher id than r. A walk that would revisit a node is refused too.
 3. If the JOIN has not timed out, r commits. ACTIVATE reverses the parent pointers from r to P and opens the link.

@@ -73,9 +73,8 @@ class Merge:
 
     def __init__(self, ctx: Context, tree: TreeNode, join: Join, cost: Callable[[NodeId], int]) -> None:
         """`cost` returns the number of hops that the link to a neighbor counts."""
-        self._endpoint = ctx.endpoint
+        self._ctx = ctx
         self._neighbors = ctx.neighbors
-        self._relay = ctx.relay
         self._env = ctx.endpoint.env
         self._config = ctx.endpoint.config
         self._local = ctx.endpoint.local.node
@@ -153,7 +152,7 @@ class Merge:
             or message.neighbor == self._local
             or not self._tree.is_child(sender.node)
         ):
-            self._endpoint.dropped("bad_route")
+            self._ctx.endpoint.dropped("bad_route")
         elif self._tree.has_leader and message.leader != self._tree.leader:
             self._submit(message, OFFERS_PER_WINDOW)
 
@@ -162,7 +161,7 @@ class Merge:
         if self._phase is Phase.JOINING:  # a stalled join over a long route must not delay a shorter one
             self._join.expire_early(self._to_offer(message).timeout_hops)
         now = self._env.now()
-        duration = OFFER_WINDOW * self._relay.slowdown()
+        duration = OFFER_WINDOW * self._ctx.relay.slowdown()
         window = self._windows.get(message.leader)
         if window is None or now - window.started_at >= duration:
             window = _Window(now, 0)
@@ -194,7 +193,7 @@ class Merge:
         if any(known.route == offer.route for known in self._offers):
             return
         if len(self._offers) >= MAX_OFFERS:
-            self._endpoint.dropped("many_offers")
+            self._ctx.endpoint.dropped("many_offers")
             return
         self._offers.append(offer)
         if self._phase is Phase.IDLE:
@@ -232,7 +231,7 @@ class Merge:
             self._failures += 1
             self._offers.remove(offer)
             if self._offers and self._failures < MAX_FAILURES:
-                congestion = self._relay.slowdown() - 1  # 0 on an idle channel
+                congestion = self._ctx.relay.slowdown() - 1  # 0 on an idle channel
                 self._select_after(BUSY_BACKOFF * 2**self._failures * congestion)
             else:
                 self._finish("timeout" if outcome == "timeout" else "refused")

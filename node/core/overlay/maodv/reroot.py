@@ -4,7 +4,7 @@ The subtree below the old link is rerooted at the new link. When the child end o
 next broker of the cycle its parent and sends it TURN. Each receiver does the same at its own commit, up to the new
 link. If the reversal stops halfway, the inconsistent link is closed and repaired like any other.
 
-Where joins rely on heights (height.py), the exchange keeps their order. The child end of the old link stops rising, and
+Where joins rely on heights (state.py), the exchange keeps their order. The child end of the old link stops rising, and
 HEIGHT takes its height around the cycle. The path down to the new parent rises at LOCK, and the reversed path at TURN.
 
 docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle.
@@ -34,8 +34,7 @@ class Reroot:
 
     def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
         self._endpoint = ctx.endpoint
-        self._neighbors = ctx.neighbors
-        self._channels = ctx.channels
+        self._ctx = ctx
         self._tree = tree
         self._join = join
         self._plan: Plan | None = None  # held, but not yet committed
@@ -50,7 +49,7 @@ class Reroot:
 
     def may_link(self, node: NodeId) -> bool:
         links = self._tree.links
-        return node in self._neighbors.two_way and node not in links and can_add_link(self._endpoint, len(links))
+        return node in self._ctx.neighbors.two_way and node not in links and can_add_link(self._endpoint, len(links))
 
     def hold(self, plan: Plan) -> bool:
         tree = self._tree
@@ -80,7 +79,7 @@ class Reroot:
         if plan.is_new_end:
             tree.adopt_link(plan.new, parent=below)
         elif below:
-            self._channels.send([tree.links[plan.outward]], wire.Turn(plan.new.link_token))
+            self._ctx.channels.send([tree.links[plan.outward]], wire.Turn(plan.new.link_token))
             tree.set_parent(plan.outward)
         return True
 
@@ -164,7 +163,7 @@ class Reroot:
         return True
 
     def _send_height(self, plan: Plan, to: NodeId, base: int) -> None:
-        self._channels.send([self._tree.links[to]], wire.Height(plan.new.link_token, base))
+        self._ctx.channels.send([self._tree.links[to]], wire.Height(plan.new.link_token, base))
 
     def _is_feasible(self, plan: Plan) -> bool:
         links = self._tree.links

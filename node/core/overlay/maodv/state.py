@@ -1,16 +1,40 @@
-"""The state machine of a MAODV node, and the tree operations that its subprotocols share."""
+"""The state machine and the height of a MAODV node, and the tree operations that its subprotocols share."""
 
 from collections.abc import Callable
 from enum import auto
 from typing import Final, Protocol
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.maodv.height import Height
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.fsm import State, Transitions
 
 MAX_PATH = 64  # node ids in a root path, a reconfiguration path or the route of a JOIN
 REQUEST_MASK: Final = 0xFFFFFFFF  # the numbers of route requests and joins have 32 bits
+MODULUS: Final = 2**64  # heights compare like serial numbers (RFC 1982), so a forged one cannot exhaust them
+HOP_GAP: Final = 16  # between a parent and its child, after a beacon
+BEACON_RISE: Final = 256 * HOP_GAP  # of a leader per periodic beacon, which restores the gaps at every depth
+
+
+class Height:
+    """The height of one incarnation of a node, by which it knows locally that it is not below another node.
+
+    A height never falls, and stays below the parent's. A higher node is therefore no descendant: this is the
+    feasibility condition of Babel (RFC 8966, section 3.5.1), with sequence number and metric in one number. As in Split
+    Label Routing (Mosko and Garcia-Luna-Aceves, ICDCS 2005), gaps between the heights leave room for repairs.
+    Arguments are taken modulo MODULUS.
+    """
+
+    def __init__(self) -> None:
+        self.value = 0
+
+    def reaches(self, height: int) -> bool:
+        """Return whether this height is at least the given one."""
+        return (self.value - height) % MODULUS < MODULUS // 2
+
+    def raise_to(self, height: int) -> None:
+        """Rise unless already as high. The node must be a root, or know that its parent is higher than `height`."""
+        if not self.reaches(height):
+            self.value = height % MODULUS
 
 
 class TreeState(State):

@@ -19,14 +19,21 @@ from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.overlay import MAX_DEPTH, Context
 from roamcast.node.core.overlay.maodv.dense_cell import response_cost
 from roamcast.node.core.overlay.maodv.discovery import RouteDiscovery
-from roamcast.node.core.overlay.maodv.height import BEACON_RISE, HOP_GAP, Height
 from roamcast.node.core.overlay.maodv.join import Join
 from roamcast.node.core.overlay.maodv.merge import Merge
 from roamcast.node.core.overlay.maodv.parents import Parents
 from roamcast.node.core.overlay.maodv.repair import Repair, SwitchParent
 from roamcast.node.core.overlay.maodv.reroot import Reroot
 from roamcast.node.core.overlay.maodv.search import Search
-from roamcast.node.core.overlay.maodv.state import MAX_PATH, SEEKING, TRANSITIONS, TreeState
+from roamcast.node.core.overlay.maodv.state import (
+    BEACON_RISE,
+    HOP_GAP,
+    MAX_PATH,
+    SEEKING,
+    TRANSITIONS,
+    Height,
+    TreeState,
+)
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record

@@ -11,11 +11,12 @@ A request leaves no state behind, so one that is lost or dropped needs no timer.
 """
 
 from collections.abc import Sequence
+from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.optimize import Context
+from roamcast.node.core.overlay.optimize import Context, heuristics
 from roamcast.node.core.overlay.optimize.bloom import Cache, Sample
-from roamcast.node.core.overlay.optimize.heuristic import Cycle, Heuristic
+from roamcast.node.core.overlay.optimize.heuristics import Cycle, Heuristic
 from roamcast.node.core.overlay.optimize.interests import MAX_BROKERS, InterestTable
 from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record, route_index
@@ -175,3 +176,9 @@ class Consensus(Optimizer):
 
     def _link_to(self, node: NodeId) -> LinkId | None:
         return next((link for link in self._links if node == link.low or node == link.high), None)
+
+
+# The choices of the setting `optimize`, each of which takes a `Context`.
+ci = partial(Consensus, heuristic=heuristics.CostAndInterest())
+mst = partial(Consensus, heuristic=heuristics.MinimumSpanningTree())
+mit = partial(Consensus, heuristic=heuristics.MaximumInterestTree())

@@ -49,8 +49,7 @@ class Announcer:
         has_room: Callable[[LinkId], bool],
         on_progress: Callable[[LinkId], None],
     ) -> None:
-        self._env = host.env
-        self._limiter = host.limiter
+        self._host = host
         self._link = link
         self._announced = announced
         self._demand = demand
@@ -71,7 +70,7 @@ class Announcer:
         if subscription.hash in self._announced.filters and not self._lane:  # else a job may be about to withdraw it
             return
         if self._announced.overflowed:  # the wildcard covers it until the next `synchronize`
-            self._announced.overflow(self._env.now(), self._backfill_from(since))
+            self._announced.overflow(self._host.env.now(), self._backfill_from(since))
         elif self._needs_job():
             self._submit_addition(self._offer(subscription.hash, since), since)
         else:
@@ -96,7 +95,7 @@ class Announcer:
         if key in announced.filters:
             announced.request_backfill(key, since)
         elif announced.wildcard_active:
-            announced.enable_wildcard(self._env.now(), since)
+            announced.enable_wildcard(self._host.env.now(), since)
         elif announced.cover is not None or self._lane:
             self._submit_addition(self._request_backfill(key, since), since)
 
@@ -114,7 +113,7 @@ class Announcer:
 
     def enable_wildcard(self) -> None:
         """Subscribe to all events on this link until the unfinished jobs are done."""
-        self._announced.enable_wildcard(self._env.now(), self._backfill_from(self._pending_since))
+        self._announced.enable_wildcard(self._host.env.now(), self._backfill_from(self._pending_since))
 
     def close(self) -> None:
         """Discard the unfinished jobs, and free the link's share of the capacity."""
@@ -173,11 +172,11 @@ class Announcer:
     def _announce(self, subscription: Filter, since: float | None, replaced: list[Filter]) -> bool:
         """Announce a filter and return True, or fall back to the wildcard if the link is full."""
         announced = self._announced
-        now = self._env.now()
+        now = self._host.env.now()
         since = self._backfill_from(since)
         if exceeded := announced.exceeded_by(subscription, replaced):
             unit, limit = exceeded
-            self._limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
+            self._host.limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
             announced.overflow(now, since)
         else:
             announced.announce(subscription, now, since)
@@ -218,7 +217,7 @@ class Announcer:
         if key in announced.filters:
             announced.request_backfill(key, since)
         elif announced.wildcard_active:
-            announced.enable_wildcard(self._env.now(), since)
+            announced.enable_wildcard(self._host.env.now(), since)
         elif announced.cover is not None and table.hops_of(key):
             for wider in (yield from announced.cover.dominating(table.filter(key))):
                 announced.request_backfill(wider.hash, since)

@@ -8,8 +8,7 @@ a node requests those that it lacks. No step depends on a route or on a particul
     history             the recently received events, by a short hash called a tag
     transmitter         broadcasts fresh events, and behind them repairs, unless neighbors have done so
     summaries           tells the neighbors which events this node has
-    requests            asks for the missing events
-    summary_comparison  finds the events from before this node's start that a neighbor lacks
+    requests            asks for the events that this node lacks, or must fetch for a neighbor
     trickle             decides which beacons carry a summary
 
 In MPL, every neighbor that reads a summary sends the missing events. Those neighbors often cannot hear each other, so

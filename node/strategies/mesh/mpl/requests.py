@@ -11,7 +11,7 @@ later summary can make it missing again. Each request has one recipient, and ask
 """
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -21,6 +21,7 @@ from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.environment import Timer
 from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, TAG_BYTES, History, Tag
 from roamcast.node.types import NodeId
+from roamcast.node.util.recency import put_newest
 
 # A request is delayed at random by up to this many seconds, so that the receivers of one summary can overhear each
 # other's requests.
@@ -33,6 +34,9 @@ RETRY_TIMEOUT: Final = 0.15
 MAX_ATTEMPTS: Final = 5
 # One request names at most this many events, as its schema allows.
 MAX_REQUESTED: Final = schema.bound("MPL_REQUEST", "tags") // TAG_BYTES
+# The latest summaries of this many neighbors are kept. Each new summary is compared with all of them, so the limit
+# bounds that work.
+MAX_SUMMARIES: Final = 16
 
 
 class Listing(NamedTuple):
@@ -129,3 +133,30 @@ class Requests:
             request = wire.MplRequest(recipient, b"".join(tags))
             self._budget.charge(load.count_broadcast(wire.encoded_size(request)))
             self._node.broadcast(request)
+
+
+class Summary(NamedTuple):
+    since: float  # all events that the neighbor has received from this time on are listed
+    tags: frozenset[Tag]
+    skipped: Mapping[Tag, Listing]  # those that are too old for this node
+
+
+class SummaryComparison:
+    """Finds the events from before this node's start that one neighbor has and another lacks.
+
+    No client here wants such events. But a host that has just restarted may be the only relay between two partitions.
+    """
+
+    def __init__(self) -> None:
+        self._summaries: dict[NodeId, Summary] = {}
+
+    def add(self, neighbor: NodeId, summary: Summary) -> Iterator[tuple[NodeId, Tag, Listing]]:
+        """Yield the holder, tag and listing of each skipped event that another summary lacks."""
+        put_newest(self._summaries, neighbor, summary, MAX_SUMMARIES)
+        for other, earlier in self._summaries.items():
+            if not summary.skipped and not earlier.skipped:
+                continue
+            for holder, having, lacking in ((neighbor, summary, earlier), (other, earlier, summary)):
+                for tag, listing in having.skipped.items():
+                    if listing.published_at >= lacking.since and tag not in lacking.tags:
+                        yield holder, tag, listing

@@ -7,7 +7,7 @@ A summary lists every event that its sender has received within its span. If the
 shortened, so a neighbor can rely on an absence. Only events that are still stored are offered, and an overheard offer
 cancels this node's own.
 
-At high rates of events, the beacons' summaries and the offers after an outage each keep to an allowance (allowance.py).
+At high rates of events, the beacons' summaries and the offers after an outage each keep to an allowance.
 """
 
 import math
@@ -17,11 +17,11 @@ from typing import Final
 
 from roamcast.node import wire
 from roamcast.node.core.base.event_cache import EventCache
-from roamcast.node.core.base.interfaces import Broadcaster
+from roamcast.node.core.base.interfaces import Broadcaster, LocalNode
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
-from roamcast.node.strategies.mesh.mpl.allowance import Allowance
-from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, Entry, History, Tag
+from roamcast.node.strategies.mesh.mpl.history import MAX_ENTRIES, MAX_TAGS, TAG_BYTES, Entry, History, Tag
 from roamcast.node.strategies.mesh.mpl.trickle import Trickle
+from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import age_of
 
 # Events are repaired for at least this many seconds. Repair is part of the protocol, so turning off the tree's backfill
@@ -62,6 +62,34 @@ LARGE: Final = 0x80
 # If a missing event is older than this many seconds, several summaries have failed to repair it. That suggests an
 # outage, in which older events were missed too.
 MIN_OUTAGE: Final = SPAN / 2
+# A listed event takes its tag, and one byte for its age.
+LISTED_BITS: Final = 8 * (TAG_BYTES + 1)
+
+
+class Allowance:
+    """The airtime that is left for one kind of summary, at this node and its neighbors.
+
+    A summary grows with the rate of events, and every node sends one. At a hundred events a second, the summaries would
+    thus take more airtime than the events that they help to repair, and collide with new ones. They are speculative
+    recovery (link/recovery_budget.py), so all neighbors together get that share of the time.
+    """
+
+    def __init__(self, node: LocalNode, budget: RecoveryBudget) -> None:
+        self._env = node.env
+        self._base_rate = node.config.base_rate
+        self._budget = budget
+        self._airtime = TokenBucket(budget.speculative_rate(), self._env.now())
+
+    def has_room(self) -> bool:
+        return self._airtime.available(self._env.now()) >= 0
+
+    def count(self, events: int) -> None:
+        """Count a list of this many events, which this node has sent or heard. A past excess is soon forgotten."""
+        now = self._env.now()
+        rate = self._budget.speculative_rate()
+        self._airtime.set_rate(rate, now)
+        if self._airtime.available(now) > -rate.burst:
+            self._airtime.consume(events * LISTED_BITS / self._base_rate, now)
 
 
 class Summaries:

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.layers.durable.reply_entry import Kind
+from roamcast.node.layers.durable.log_server import Kind
 from roamcast.node.layers.durable.scheduler import MIN_PAUSE
 from roamcast.node.layers.durable.stream import MAX_WAIT, REORDER_DELAY
 from tests.node.support.recovery.lone_subscriber import LoneSubscriber, entry, event, heartbeat, log_reply

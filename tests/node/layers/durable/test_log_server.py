@@ -4,8 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.layers.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES
-from roamcast.node.layers.durable.reply_entry import Entry, Kind
+from roamcast.node.layers.durable.log_server import MAX_BATCH_BYTES, MAX_ENTRIES, Entry, Kind
 from roamcast.node.storage import ROW_OVERHEAD, TRUNCATION
 from roamcast.node.wire.events import MAX_AGE
 from roamcast.node.wire.options import EventOptions

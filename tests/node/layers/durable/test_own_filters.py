@@ -8,8 +8,8 @@ from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.announcements.versioned import MAX_CHANGE_BYTES, changes_of
 from roamcast.node.filters import parse
+from roamcast.node.layers.durable.log_server import Entry
 from roamcast.node.layers.durable.own_filters import changes_message
-from roamcast.node.layers.durable.reply_entry import Entry
 from roamcast.node.layers.durable.stream import MAX_WAIT
 from tests.node.support.lone_node import START
 from tests.node.support.recovery.lone_publisher import LonePublisher, filter_for, random_kinds

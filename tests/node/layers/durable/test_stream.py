@@ -6,8 +6,8 @@ import pytest
 
 from roamcast.node.filters import parse
 from roamcast.node.layers.durable import links
+from roamcast.node.layers.durable.log_server import Kind
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
-from roamcast.node.layers.durable.reply_entry import Kind
 from roamcast.node.layers.durable.scheduler import RETRY_DELAYS
 from roamcast.node.layers.durable.stream import MAX_WAIT, MIN_REQUESTS, REORDER_DELAY, RETRY_MARGIN
 from roamcast.node.wire.events import size_of

@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 from roamcast.node import wire
 from roamcast.node.core.routing.announcements.simple import OwnerAdapter
 from roamcast.node.core.routing.overrides import AllFilters
-from roamcast.node.filters import covers, mergers, parse
+from roamcast.node.filters import covers, parse
 from roamcast.node.types import EventId, LinkId
+from tests.node.support.mergers import mergers
 from tests.node.support.reconcile.tree_world import TreeWorld
 
 FILTERS = [

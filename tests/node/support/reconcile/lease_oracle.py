@@ -19,12 +19,13 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.announcements.simple import OwnerAdapter, Subscription
 from roamcast.node.core.routing.damage import Damage
 from roamcast.node.core.routing_core import RoutingCore
-from roamcast.node.filters import Filter, covers, mergers, parse
+from roamcast.node.filters import Filter, covers, parse
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
 from tests.node.support.clocked_world import ClockedWorld
+from tests.node.support.mergers import mergers
 
 ALGORITHMS = [
     ("flooding", 1),

@@ -1,6 +1,6 @@
 """The `queueing` record."""
 
-from roamcast.node.core.link.reliable.queue_stats import QueueStats
+from roamcast.node.core.link.reliable.backlog import QueueStats
 from tests.node.support.lossy_air import LoneHost
 
 

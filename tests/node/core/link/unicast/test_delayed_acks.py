@@ -5,14 +5,18 @@ from functools import partial
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.link.unicast.delayed_acks import (
+from roamcast.node.core.link.unicast.relay import (
+    ACK_DELAY,
+    BLOCK_MESSAGES,
+    BLOCK_TIME,
+    DELAYED_ACK_LOAD,
     MAX_EARLIER,
-    MAX_SENDERS,
+    MAX_PEERS,
     NUMBER_MASK,
     DelayedAcks,
+    Relay,
     earlier_numbers,
 )
-from roamcast.node.core.link.unicast.relay import ACK_DELAY, BLOCK_MESSAGES, BLOCK_TIME, DELAYED_ACK_LOAD, Relay
 from tests.node.support.lossy_air import Air, Host, LoneHost
 
 # A message and its acknowledgement arrive within this many seconds.
@@ -148,8 +152,8 @@ def test_a_sender_that_never_ends_its_block_gets_acknowledgements_that_fit_the_s
 def test_acknowledgements_wait_for_a_limited_number_of_senders():
     host = LoneHost()
     acks = DelayedAcks(host)
-    for sender in range(2, MAX_SENDERS + 7):
+    for sender in range(2, MAX_PEERS + 7):
         acks.acknowledge(sender, wire.Relay(1, wire.Leave(7), b"\x01"))
     assert len(host.sent) == 5
     host.wait(1)
-    assert len(host.sent) == MAX_SENDERS + 5
+    assert len(host.sent) == MAX_PEERS + 5

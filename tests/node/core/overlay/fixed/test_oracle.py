@@ -4,8 +4,8 @@ from random import Random
 
 import pytest
 
-from roamcast.node.core.overlay.fixed.adoption import Adoption, BoundedJoin
 from roamcast.node.core.overlay.fixed.repair import Repair
+from roamcast.node.core.overlay.fixed.tree import Adoption, BoundedJoin
 from roamcast.node.core.routing_core import RECONCILERS
 from tests.node.support.overlay.fixed_world import FixedWorld, components
 

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.maodv.height import MODULUS, Height
+from roamcast.node.core.overlay.maodv.state import MODULUS, Height
 from tests.node.support.overlay.maodv_world import LINE, converged
 
 FORK = [*LINE, (4, 5), (2, 6), (6, 7)]

@@ -3,8 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.maodv.height import BEACON_RISE
-from roamcast.node.core.overlay.maodv.state import TreeState
+from roamcast.node.core.overlay.maodv.state import BEACON_RISE, TreeState
 from roamcast.node.core.overlay.maodv.tree import LINK_HISTORY
 from roamcast.node.types import Peer
 from tests.node.support.overlay.lone_tree import CHILD, LEADER, LOCAL, PARENT, LoneTree

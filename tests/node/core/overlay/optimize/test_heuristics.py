@@ -7,9 +7,8 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.optimize.ci import CostAndInterest
 from roamcast.node.core.overlay.optimize.consensus import edge_to_remove
-from roamcast.node.core.overlay.optimize.heuristic import Cycle
+from roamcast.node.core.overlay.optimize.heuristics import CostAndInterest, Cycle
 from roamcast.node.core.overlay.optimize.interests import MAX_BROKERS
 from roamcast.node.types import LinkId
 from tests.node.support.overlay.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem

@@ -13,8 +13,9 @@ from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.table import digest_of
 from roamcast.node.core.routing_core import RECONCILERS
-from roamcast.node.filters import dominates, mergers, overlaps, parse
+from roamcast.node.filters import dominates, overlaps, parse
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
+from tests.node.support.mergers import mergers
 from tests.node.support.radio_world import chain
 from tests.node.support.reconcile import histories, lease_oracle
 from tests.node.support.reconcile.lease_histories import untouched_history

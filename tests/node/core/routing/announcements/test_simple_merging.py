@@ -7,8 +7,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.core.routing.table import digest_of
 from roamcast.node.core.routing_core import RECONCILERS
-from roamcast.node.filters import mergers, parse
+from roamcast.node.filters import parse
 from roamcast.node.reconcile.timed import Timed
+from tests.node.support.mergers import mergers
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import histories
 from tests.node.support.reconcile.lone_broker import LoneBroker

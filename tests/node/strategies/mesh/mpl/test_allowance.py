@@ -1,6 +1,6 @@
 """The airtime of summaries. At 100 kbit/s, a listed event takes 0.32 ms, and a sixth of a second is saved."""
 
-from roamcast.node.strategies.mesh.mpl.allowance import Allowance
+from roamcast.node.strategies.mesh.mpl.summaries import Allowance
 from tests.node.support.recovery.budget_nodes import BudgetNode, saturate
 
 

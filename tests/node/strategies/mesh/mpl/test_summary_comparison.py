@@ -3,8 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.strategies.mesh.mpl.requests import Listing
-from roamcast.node.strategies.mesh.mpl.summary_comparison import Summary, SummaryComparison
+from roamcast.node.strategies.mesh.mpl.requests import Listing, Summary, SummaryComparison
 from tests.node.support.strategies.mesh_world import MeshWorld
 
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from roamcast.node.strategies.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable
-from roamcast.node.strategies.mesh.shortest_path.next_hops import select_branches
+from roamcast.node.strategies.mesh.shortest_path.distances import MAX_HOSTS, DistanceTable, select_branches
 
 
 class Table(DistanceTable):
