@@ -292,6 +292,23 @@ class Disruptions(NamedTuple):
         return float(self.rows[column].sum(skipna=False))
 
 
+class Interruptions(NamedTuple):
+    """The times in which a flow's lost or held-up events waited although a radio path existed."""
+
+    seconds: pd.Series  # of each interruption
+    resolutions: pd.Series  # s; of each flow, the mean time between its events
+
+
+class Budget(NamedTuple):
+    """The lost and held-up pairs by part."""
+
+    parts: pd.DataFrame  # the table `budget`, indexed by `part`
+
+    def value(self, part: str, column: str) -> float:
+        """Return one number of the table, or NaN if the run cannot tell that part from others."""
+        return float(self.parts[column][part])
+
+
 class Outages(NamedTuple):
     """The disruptions that split the tree although a radio path existed, by their `outage_seconds`.
 

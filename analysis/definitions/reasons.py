@@ -1,6 +1,10 @@
 """The values of the outcomes' column `reason`, with their descriptions. loss_causes.py assigns them."""
 
 from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import pyarrow.compute as pc
 
 REASONS = {
     "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
@@ -24,6 +28,20 @@ REASONS = {
     "rejected": "a host on the way found no valid signature, and dropped it",
     "unknown": "the records do not show the cause",
 }
+# Only the ratio over all subscribers has pairs with this further reason, so it has no metric.
+SUBSCRIBER_DOWN = "subscriber_down"
+# The parts of the budget, which are the values of the outcomes' column `part`. disruptions/budget.py assigns them.
+PARTS = {
+    "unavoidable": "no radio path led to the subscriber in time",
+    "detection": "a link or a host was gone, and nobody had noticed yet",
+    "search": "the loss was noticed, and no new link or route was found yet",
+    "return": "a host had been down, and was not yet served again",
+    "routes": "the links were there, but the routes over them were missing or wrong",
+    "congestion": "the channel or a queue was full",
+    "radio": "frames were lost, or had to be repeated",
+    "carrying": "a path opened only after the publication, and nobody brought the event over it",
+    "unknown": "the records do not show the step",
+}
 # Descriptions for runs without recorded radio links, where these reasons may only mean "out of range".
 WITHOUT_RADIO = {
     "tree_repair": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
@@ -34,6 +52,14 @@ WITHOUT_RADIO = {
 NO_PATH_IN_LIFETIME = "no path within its lifetime"
 # The reason and the detail of a pair that counts in no ratio.
 MAYBE_DELIVERED = "unknown", "the subscriber's host may have delivered it, and lost the record in a power cut"
+
+
+def is_decided() -> pc.Expression:
+    """Return the filter for the outcomes that count in `ratio_all`."""
+    import pyarrow.compute as pc  # slow to import
+
+    may_have_arrived = pc.coalesce(pc.field("detail").cast("string"), "") == MAYBE_DELIVERED[1]
+    return ~pc.field("local") & ~may_have_arrived
 
 
 def withheld_by(hosts: Collection[int]) -> tuple[str, str]:

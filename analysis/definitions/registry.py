@@ -17,6 +17,7 @@ from roamcast.analysis.definitions.facts import (
     Airtime,
     AllDelays,
     AllPairs,
+    Budget,
     Churn,
     Clocks,
     Cost,
@@ -32,6 +33,7 @@ from roamcast.analysis.definitions.facts import (
     Gaps,
     Healing,
     HostEnergy,
+    Interruptions,
     LatencyParts,
     Lost,
     Modes,
@@ -51,7 +53,7 @@ from roamcast.analysis.definitions.facts import (
     percentile,
     share,
 )
-from roamcast.analysis.definitions.reasons import REASONS
+from roamcast.analysis.definitions.reasons import PARTS, REASONS
 from roamcast.analysis.errors import AnalysisError
 from roamcast.migrations import metrics as earlier_metrics
 from roamcast.node.schema import messages, plugins, records
@@ -167,6 +169,17 @@ def _loss_metric(reason: str, description: str) -> Metric:
     )
 
 
+def _budget_metrics(part: str, description: str) -> list[Metric]:
+    lost = of(Budget, lambda f: f.value(part, "lost_pairs"))
+    delay = of(Budget, lambda f: f.value(part, "delay_seconds"))
+    better = NEITHER if part == "unavoidable" else LOWER
+    return [
+        Metric(f"budget_lost_{part}", "Budget", f"{part}, lost", "count", better, lost, description, "some"),
+        Metric(f"budget_delay_{part}", "Budget", f"{part}, delay", "seconds", better, delay,
+               "summed over the pairs that it held up", "some"),
+    ]  # fmt: skip
+
+
 def _family_metric(family: str, quantity: str, form: str, function: Callable[[Sent], float]) -> Metric:
     return Metric(
         f"{quantity}_{family}",
@@ -268,12 +281,36 @@ METRICS: list[Metric] = [
              of(AllDelays, partial(_latency, percent)), "the same time, at this percentile", shown="known",
              compared=True, plain=True) for percent in (95, 99)),
 
+    Metric("interruptions", "Interrupted", "interruptions", "count", LOWER,
+           of(Interruptions, lambda f: len(f.seconds)),
+           "times a flow's events were lost or held up although a radio path existed", shown="known", compared=True),
+    Metric("interruption_median", "Interrupted", "interruption, median", "seconds", LOWER,
+           of(Interruptions, lambda f: float(f.seconds.median())), "from the first such event until the next delivery",
+           shown="known", compared=True),
+    Metric("interruption_p95", "Interrupted", "interruption, 95th perc.", "seconds", LOWER,
+           of(Interruptions, lambda f: float(f.seconds.quantile(0.95))), "the same time, at this percentile",
+           shown="known", compared=True, plain=True),
+    Metric("interruption_worst", "Interrupted", "interruption, longest", "seconds", LOWER,
+           of(Interruptions, lambda f: max(f.seconds, default=0.0)), "0 if no event was lost or held up",
+           shown="some", compared=True, plain=True),
+    Metric("interruption_time", "Interrupted", "interrupted, per flow", "seconds", LOWER,
+           of(Interruptions, lambda f: float(f.seconds.sum()) / len(f.resolutions)),
+           "the sum of a flow's interruptions, on average", shown="known", compared=True),
+    Metric("interruption_resolution", "Interrupted", "resolution", "seconds", NEITHER,
+           of(Interruptions, lambda f: float(f.resolutions.dropna().median())),
+           "time between a flow's events; a shorter break may be missed, or seem that long", shown="known"),
+
+    Metric("avoidable_losses", "Budget", "avoidable losses", "count", LOWER,
+           of(Budget, lambda f: float(f.parts["lost_pairs"].sum()) - f.value("unavoidable", "lost_pairs")),
+           "lost pairs within the bound, also at hosts that were down", shown="known", compared=True),
+    *(metric for part, description in PARTS.items() for metric in _budget_metrics(part, description)),
+
     Metric("disruptions", "Disruptions", "disruptions", "count", NEITHER, of(Disruptions, lambda f: len(f.rows)),
-           "times a tree link, a client's broker or a host was lost, or the network split", shown="known",
+           "times a tree link, a route, a client's broker or a host was lost, or the network split", shown="known",
            compared=True),
     Metric("disruption_worst", "Disruptions", "longest", "seconds", LOWER,
-           of(Disruptions, lambda f: float(f.rows["seconds"].max())),
-           "from the break until the join, with the time without a radio path", shown="known"),
+           of(Disruptions, lambda f: float(f.rows["protocol_seconds"].max())),
+           "the protocol's time, without downtime and partitions", shown="known"),
     Metric("reconciled_median", "Disruptions", "routes right again, median", "seconds", LOWER,
            of(Disruptions, lambda f: f.median_wait("joined", "reconciled")),
            "time from the join until no route was missing", shown="known", compared=True),
@@ -309,7 +346,7 @@ METRICS: list[Metric] = [
            "deliveries in time whose clock error has no bound; excluded from the latencies above",
            shown="some"),
     Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
-           of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
+           of(Delivered, lambda f: share(f.hops, f.delivered)), "links crossed per delivery in time",
            compared=True, plain=True),
     Metric("path_stretch", "Latency", "path stretch", "number", LOWER, of(Flows, lambda f: f.stretch),
            "hops taken, divided by those of the shortest radio path", shown="known", compared=True),

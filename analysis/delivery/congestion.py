@@ -26,6 +26,9 @@ class Periods:
         for host, t in sorted(row for rows in records for row in zip(rows["host"], rows["t"], strict=True)):
             self._ends.setdefault(host, []).append(t)
 
+    def __bool__(self) -> bool:
+        return bool(self._ends)
+
     def overlap(self, hosts: Iterable[int], start: float, end: float) -> bool:
         """Return whether one of the hosts has a period between `start` and `end` (s)."""
         for host in hosts:

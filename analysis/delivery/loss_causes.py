@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME, REASONS, withheld_by
+from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME, REASONS, SUBSCRIBER_DOWN, withheld_by
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
-from roamcast.analysis.delivery.mesh import FailedHop, MeshTrace
+from roamcast.analysis.delivery.mesh import MIN_AIRTIME, FailedHop, MeshTrace
 from roamcast.analysis.network.routing import TableHop
 from roamcast.node.schema import messages
 
@@ -61,16 +61,18 @@ NOT_DELIVERED = "unknown", "it reached the subscriber's host, and no record says
 HELD = "unknown", "the durable subscriber's node may have held it, waiting for an earlier event"
 NOT_SUBSCRIBED_AGAIN = "stale_route", "the client had not yet subscribed again after its host's restart"
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
+SUBSCRIBER_AWAY = SUBSCRIBER_DOWN, "the subscriber's host was down when it was published"
+SUBSCRIBER_FELL = SUBSCRIBER_DOWN, "the subscriber's host went down before it came"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
 DETOUR = "not_forwarded", "it reached its own hop limit, because its path on the tree is longer"
 NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
 
+TRANSIT = 0.1  # s in which an undisturbed event arrives
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
 MAX_RETRY_TIME = 1.0  # s by which retransmissions can delay an event before its channel gives up
 REJECTION_INTERVAL = 1.0  # s between `event_rejected` records while their rate is limited
-MIN_AIRTIME = 1e-6  # s; the resolution of records
 # A longer payload (bytes) travels in fragments, which are retransmitted even if events are not.
 FRAGMENT_SIZE = next(field.type.bound for field in messages()["CHANNEL_FRAGMENT"].fields if field.name == "data")
 
@@ -115,6 +117,8 @@ class LossClassifier:
     ) -> tuple[str, str, int | None, int | None]:
         """Return the columns `reason`, `detail`, `near` and `far` of a lost pair, given two of its other columns."""
         host = client[0]
+        if absence := self._absent(client, bound):
+            return *absence, None, None
         path = self._tree_path(host)
         by_broadcast = self._by_broadcast(host, path)
         remaining = self._trace.remaining(path) if path and not by_broadcast else []
@@ -170,6 +174,17 @@ class LossClassifier:
         return self._config.treeless or any(map(self._broadcasts, self._trace.seen))
 
     # Rules for all protocols
+
+    def _absent(self, client: Client, bound: float | None) -> Cause | None:
+        """Explain a loss at a host that was down when the event should have come."""
+        host = client[0]
+        published = self._event.published
+        if client in self._event.deliveries or self._for_late_subscriber:
+            return None
+        if not self._was_up(host, published, published):
+            return SUBSCRIBER_AWAY
+        arrival = self._deadline if self._config.radio_known and bound is None else (bound or published) + TRANSIT
+        return None if self._was_up(host, published, min(arrival, self._deadline)) else SUBSCRIBER_FELL
 
     def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
         if self._config.radio_known and bound is None:
@@ -479,7 +494,7 @@ class LossClassifier:
 
     def _sent_once(self, host: int, remaining: list[Hop], sent: float) -> Cause:
         near, far, link = remaining[0]
-        received = sent + MIN_AIRTIME  # a fault in the instant of sending still hits the frame
+        received = sent + MIN_AIRTIME
         if not self._was_up(far, sent, received):
             return NEXT_HOST_DOWN
         if self._out_of_range(near, far, received):

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.delivery.event import PublishedEvent
     from roamcast.analysis.delivery.state import NetworkState
 
+MIN_AIRTIME = 1e-6  # s; the resolution of records. A fault in the instant of sending still hits the frame.
 type FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes
 type Finding = tuple[tuple[str, str], FailedHop]  # `reason` and `detail`, and the hop
 
@@ -57,6 +58,8 @@ class MeshTrace:
         failure = self._failure(region, "a host on the way")
         if failure and (nearest[1] != broker or self._followed_one_route()):
             return failure
+        if dead_end := self._dead_end():
+            return dead_end
         near, far = nearest
         if near is not None and far is not None and far not in self._hears[near]:
             detail = "the next host was in range, but the link is one-way, so its replies could not come back"
@@ -64,6 +67,12 @@ class MeshTrace:
         if nearest[1] == broker:
             return ("not_forwarded", "a host in range had the event, and did not send it to the subscriber"), nearest
         return ("not_forwarded", "no host sent it towards the subscriber"), nearest
+
+    def _dead_end(self) -> Finding | None:
+        """Explain a route that ended at a host which was down or out of range, and which is thus in no region."""
+        strays = {recipient for _, _, recipient in self._sent if recipient is not None} - self._holders
+        finding = self._failure(sorted(strays), "a host on its route", broadcasts=False)
+        return finding if finding and finding[0][0] != "radio" else None
 
     def _followed_one_route(self) -> bool:
         """Return whether each sender had one recipient. Such a route may pass the subscriber before it turns back."""
@@ -84,19 +93,19 @@ class MeshTrace:
         """Return the link from one of these holders into the region that ends nearest to the subscriber."""
         return next(((min(near), far) for far in region if (near := self._hears[far] & holders)), (None, None))
 
-    def _failure(self, hosts: list[int], description: str) -> Finding | None:
+    def _failure(self, hosts: list[int], description: str, broadcasts: bool = True) -> Finding | None:
         """Explain the first transmission to one of these hosts, none of which received it."""
         state = self._state
         for t, sender, recipient in self._sent:
-            if recipient is None:
+            if recipient is None and broadcasts:
                 for host in hosts:
                     if sender in self._hears[host] and state.radio.has_link(sender, host, t):
                         return ("radio", f"broadcast in range of {description}, and not received"), (sender, host)
-            elif recipient in hosts:
+            elif recipient is not None and recipient in hosts:
                 hop = sender, recipient
-                if not state.uptime.was_up(recipient, t, t):
+                if not state.uptime.was_up(recipient, t, t + MIN_AIRTIME):
                     return ("node_down", f"sent to {description}, which was down"), hop
-                if state.config.radio_known and not state.radio.has_link(sender, recipient, t):
+                if state.config.radio_known and not state.radio.has_link(sender, recipient, t + MIN_AIRTIME):
                     return ("link_broke", f"sent to {description}, which had moved out of range"), hop
                 return ("radio", f"sent to {description}, and not received"), hop
         return None

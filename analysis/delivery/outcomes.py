@@ -42,6 +42,8 @@ OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
 _COMPUTED_AT_ONCE = (
     "disruption",
+    "part",
+    "held_up",
     "speed",
     "meters",
     "since_change",
@@ -185,6 +187,7 @@ def _outcomes(
     source_down = not state.uptime.was_up(source, published, deadline)
     hosts = [host for (host, _), _ in expected]
     arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.devices, hosts)
+    devices = state.devices
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
@@ -196,8 +199,11 @@ def _outcomes(
         if deliveries:
             first = deliveries[0]
             delivered, hops, recovered = first.t, first.hops, first.recovered
+            if host != source:  # The nodes count only the links between brokers.
+                hops += (source in devices) + (host in devices)
         clock_error = config.max_clock_offset(source, host)
         subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)
+        could_arrive = earliest if config.radio_known else published
         in_time = False
         latency = None
         loss: tuple[object, ...] = (None, None, None, None)
@@ -205,9 +211,8 @@ def _outcomes(
             in_time = True
             if clock_error != math.inf:  # leaving out the delays below a finite error would bias the rest
                 latency = max(delivered - published, 0.0)  # only the clock error can make it negative
-        elif not subscriber_up:
-            if state.unknown_periods.overlaps(host, earliest if config.radio_known else published, deadline):
-                loss = (*MAYBE_DELIVERED, None, None)
+        elif not subscriber_up and state.unknown_periods.overlaps(host, could_arrive, deadline):
+            loss = (*MAYBE_DELIVERED, None, None)
         elif state.evidence is not None:
             classifier = classifier or LossClassifier(state, state.evidence, event, filters, published, transmissions)
             loss = classifier.classify(client, bound, source_down)
@@ -240,7 +245,8 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     columns["since_subscriber_start"] = pa.array(history.since_start(hosts, published), from_pandas=True)
     columns["since_publisher_start"] = pa.array(history.since_start(sources, published), from_pandas=True)
     columns["hosts_down"] = pa.array(history.hosts_down(published))
-    columns["disruption"] = pa.nulls(len(rows), pa.string())  # see disruptions/pairs.py
+    for name in ("disruption", "part", "held_up"):  # see disruptions/costs.py
+        columns[name] = pa.nulls(len(rows), OUTCOMES.field(name).type)
     columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)
 

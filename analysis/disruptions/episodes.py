@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from roamcast.analysis.disruptions.host_sets import HostSet
     from roamcast.analysis.disruptions.service import ServiceLink
+    from roamcast.analysis.disruptions.waits import Wait
+
+type Span = tuple[float, float]  # a start and an end
 
 
 @dataclass(eq=False)
@@ -43,9 +46,9 @@ class Gap:
         return len(self.path_changes) % 2 == 1
 
 
-@dataclass
+@dataclass(eq=False)
 class Episode:
-    """A disruption, with the columns of its row that the break determines."""
+    """A disruption, with the columns of its row that the break determines. A broken route has no gaps."""
 
     kind: str
     cause: str
@@ -54,27 +57,31 @@ class Episode:
     peer: int | None = None
     links: list[str] = field(default_factory=list)
     gaps: list[Gap] = field(default_factory=list)
+    restarted: float = math.nan
+    id: str = ""  # given once all episodes are known
 
     def gaps_by_end(self) -> list[Gap]:
         return sorted(self.gaps, key=lambda gap: gap.closed)
 
+    def is_return_of(self, pair: Wait) -> bool:
+        """Return whether the episode is the absence of the pair's own publisher or subscriber."""
+        return self.kind in ("host", "startup") and self.host in (pair.source, pair.node)
 
-def disruption_id(index: int) -> str:
-    """Return the name by which tables and users refer to an episode."""
-    return f"disruption-{index}"
 
-
-def seconds_with_path(gaps: Iterable[Gap], end: float) -> float:
-    """Return for how long before `end` a radio contact crossed any of these gaps."""
-    intervals: list[tuple[float, float]] = []
+def times_with_path(gaps: Iterable[Gap], end: float) -> list[Span]:
+    """Return the times before `end` in which a radio contact crossed one of these gaps. They may overlap."""
+    spans: list[Span] = []
     for gap in gaps:
         changes = [*gap.path_changes, min(gap.closed, end)]
-        beginnings = changes[::2]
-        ends = changes[1::2]
-        intervals += zip(beginnings, ends, strict=False)
+        spans += zip(changes[::2], changes[1::2], strict=False)
+    return spans
+
+
+def covered(spans: Iterable[Span], start: float, end: float) -> float:
+    """Return how much of the time from `start` to `end` lies in any of the spans."""
     total = 0.0
-    counted_until = -math.inf
-    for up, down in sorted(intervals):
-        total += max(down - max(up, counted_until), 0.0)
+    counted_until = start
+    for up, down in sorted(spans):
+        total += max(min(down, end) - max(up, counted_until), 0.0)
         counted_until = max(counted_until, down)
     return round(total, 6)

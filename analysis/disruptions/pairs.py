@@ -3,20 +3,16 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.disruptions.episodes import Episode, disruption_id
+from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.host_sets import HostSet, as_mask
 
-if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
-
 IN_FLIGHT = 1.0  # s after its publication in which a cut can still catch an event
-COUNTS = ("lost_pairs", "lost_expected_pairs", "delayed_pairs")
 _NO_EPISODE = -1
 
 
@@ -36,7 +32,6 @@ class _Pairs:
         self.published = self._column(outcomes, "published")
         self.in_time = self._column(outcomes, "in_time")
         self.subscriber_up = self._column(outcomes, "subscriber_up")
-        self.node_down = self._column(outcomes, "node_down")
         self.waited_until = np.where(self.in_time, self._column(outcomes, "delivered"), self.published + deadline)
         self._source = self._column(outcomes, "source")
         self._node = self._column(outcomes, "node")
@@ -69,34 +64,14 @@ class _Pairs:
 
 
 def assign_pairs(
-    outcomes: pa.Table, episodes: Sequence[Episode], run: Run, host_count: int
-) -> tuple[pa.Table, np.ndarray]:
-    """Return the outcomes with their `disruption`, and the COUNTS of shape (episodes, 3).
+    outcomes: pa.Table, episodes: Sequence[Episode], deadline: float, in_flight: float, host_count: int
+) -> dict[int, Episode]:
+    """Return the episode of each row of the outcomes that one caught. Times are in s.
 
-    An episode catches a pair if it parted its hosts within IN_FLIGHT, or if it took the subscriber down before the
+    An episode catches a pair if it parted its hosts within `in_flight`, or if it took the subscriber down before the
     event came. Of several that caught it, that which parted them longest counts, and in a tie the oldest.
     """
-    pairs = _Pairs(outcomes, run.deadline, host_count)
-    in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
-    assigned = _longest_catching(pairs, episodes, in_flight)
-
-    is_lost = ~pairs.in_time
-    classes = is_lost, is_lost & ~pairs.node_down, pairs.in_time  # as in COUNTS
-    has_episode = assigned != _NO_EPISODE
-    counts = []
-    for is_member in classes:
-        counts.append(np.bincount(assigned[is_member & has_episode], minlength=len(episodes)))
-
-    by_outcome = np.empty_like(assigned)
-    by_outcome[pairs.order] = assigned
-    ids = pa.array(map(disruption_id, range(len(episodes))), pa.string())
-    column = ids.take(pa.array(by_outcome, mask=by_outcome == _NO_EPISODE))
-    position = outcomes.column_names.index("disruption")
-    return outcomes.set_column(position, "disruption", column), np.column_stack(counts)
-
-
-def _longest_catching(pairs: _Pairs, episodes: Sequence[Episode], in_flight: float) -> np.ndarray:
-    """Return for each pair the index of the episode that caught it and parted its hosts longest."""
+    pairs = _Pairs(outcomes, deadline, host_count)
     longest_episode = np.full(len(pairs.order), _NO_EPISODE)
     longest_seconds = np.full(len(pairs.order), -1.0)
     for index, episode in enumerate(episodes):
@@ -116,7 +91,9 @@ def _longest_catching(pairs: _Pairs, episodes: Sequence[Episode], in_flight: flo
         is_longer = is_caught & (seconds > longest_seconds[rows])
         longest_seconds[rows][is_longer] = seconds[is_longer]
         longest_episode[rows][is_longer] = index
-    return longest_episode
+    caught = np.flatnonzero(longest_episode != _NO_EPISODE)
+    rows_and_indices = zip(pairs.order[caught].tolist(), longest_episode[caught].tolist(), strict=True)
+    return {row: episodes[index] for row, index in rows_and_indices}
 
 
 def _divisions(episode: Episode) -> Iterator[_Division]:

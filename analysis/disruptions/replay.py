@@ -7,6 +7,7 @@ Episodes overlap, so three rules decide which of their gaps (episodes.py) a new 
 - A host that goes down gets a gap of its own. So does each part that it connected, except for the largest.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -64,7 +65,18 @@ def find_episodes(
     for change in changes:
         if change.t < end:
             change.apply(change.t, change.subject)
+    restarts = _restarts(uptime)
+    for episode in replay.episodes:
+        if episode.kind == "host":
+            episode.restarted = restarts.get((episode.host, episode.broke), math.nan)
     return replay.episodes
+
+
+def _restarts(uptime: pd.DataFrame) -> dict[tuple[int | None, float], float]:
+    """Return the next start of each host, or NaN, by the host and the time at which it went down."""
+    ordered = uptime.sort_values("up")
+    ordered = ordered.assign(restarted=ordered.groupby("node")["up"].shift(-1))
+    return {(host, down): restarted for host, down, restarted in iter_rows(ordered, "node", "down", "restarted")}
 
 
 class _Replay:

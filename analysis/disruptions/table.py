@@ -1,81 +1,92 @@
-"""The rows of the table `disruptions`: each episode with what the nodes recorded about it."""
+"""The rows of the table `disruptions`: each episode with what the nodes recorded about it, and what it cost."""
 
 import math
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from roamcast.analysis.disruptions.episodes import Episode, Gap, disruption_id, seconds_with_path
+from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
-from roamcast.analysis.disruptions.pairs import COUNTS
 
 if TYPE_CHECKING:
-    import numpy as np
-
+    from roamcast.analysis.disruptions.costs import Costs
     from roamcast.analysis.disruptions.routes import Watch
+    from roamcast.analysis.disruptions.waits import Wait
     from roamcast.analysis.io.run import Run
-    from roamcast.analysis.io.warehouse import RunTables
-    from roamcast.analysis.network.intervals import Tables
+    from roamcast.analysis.network.modes import BroadcastTimes
 
 type Row = dict[str, Any]
+_COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]
 _HOST_COLUMNS = ("host", "peer", "new_host", "new_peer")
-_TIME_COLUMNS = (
-    *("bypassed", "joined", "reconciled", "cleaned", "resumed"),
-    *("no_path_seconds", "protocol_seconds", "outage_seconds"),
+_NUMBER_COLUMNS = (
+    *("bypassed", "restarted", "joined", "reconciled", "cleaned", "resumed", "avoidable_pairs", "avoidable_delay"),
+    *(f"{name}_seconds" for name in "no_path protocol outage detection search bypass down return".split()),
 )
 # A row has these values unless a step below knows better.
-_UNKNOWN: Row = {**dict.fromkeys(_HOST_COLUMNS), **dict.fromkeys(_TIME_COLUMNS, math.nan), "reunited": False}
+_UNKNOWN: Row = {**dict.fromkeys(_HOST_COLUMNS), **dict.fromkeys(_NUMBER_COLUMNS, math.nan), "reunited": False}
 
 
 def build_table(
     run: Run,
-    episodes: Sequence[Episode],
+    costs: Costs,
     watches: Mapping[Gap, Watch],
-    counts: np.ndarray,
-    records: Tables,
-    tables: RunTables,
+    reactions: Reactions,
+    deliveries: Deliveries,
+    off_tree: BroadcastTimes,
 ) -> pd.DataFrame:
-    """Return the table without its traffic. `counts` is from `assign_pairs`.
+    """Return the table without its traffic.
 
     The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
     """
-    reactions = Reactions(records, run.hands_off)
-    deliveries = Deliveries(tables, run.deadline)
+    avoidable = defaultdict(list)
+    for wait in costs.waits.pairs:
+        if wait.is_avoidable:
+            avoidable[wait.episode].append(wait)
     rows = []
-    for index, episode in enumerate(episodes):
+    for episode in costs.episodes:
+        waits = avoidable[episode]
         gaps = episode.gaps_by_end()
-        last = gaps[-1] if gaps else Gap(index, lost_link=None, owner=None, sides=[])  # No host ever started.
+        last = gaps[-1] if gaps else Gap(0, lost_link=None, owner=None, sides=[])
         end = min(last.closed, run.ended)
-        row: Row = _UNKNOWN | {"id": disruption_id(index), "seconds": round(end - episode.broke, 6)}
-        row |= _break_columns(episode)
+        row: Row = _UNKNOWN | _break_columns(episode, waits)
+        row |= {name: costs.counts[episode][name] for name in _COUNTS}
+        row |= _join_columns(last, watches) | _tree_columns(episode, gaps)
+        row["resumed"] = _resumption(waits) if waits else _first_delivery(gaps, deliveries)
+        if episode.kind == "route":
+            end = _end_of(waits)
         row |= _reaction_columns(episode, last, end, reactions)
-        row |= _join_columns(last, watches, deliveries)
-        row |= _tree_columns(episode, gaps)
+        if episode.kind == "route":
+            row["outcome"] = "open" if math.isnan(row["resumed"]) else "rerouted"
+        row["seconds"] = round(end - episode.broke, 6)
         if run.radio_known:
-            row |= _path_columns(gaps, end, row["seconds"], row["outcome"])
+            row |= _path_columns(episode, row, waits, end, _is_without_tree(episode, off_tree))
+            row["avoidable_pairs"] = sum(not wait.in_time for wait in waits)
+            row["avoidable_delay"] = round(sum(wait.avoidable_delay for wait in waits), 6)
         rows.append(row)
 
     frame = pd.DataFrame(rows).astype(dict.fromkeys(_HOST_COLUMNS, "Int64"))
-    frame[list(COUNTS)] = counts
     window_start, window_end = run.window
     overlaps_window = (frame["broke"] < window_end) & (frame["broke"] + frame["seconds"] >= window_start)
-    frame["in_window"] = overlaps_window | counts.any(axis=1)
+    frame["in_window"] = overlaps_window | frame[_COUNTS].any(axis=1)
     return frame
 
 
-def _break_columns(episode: Episode) -> Row:
+def _break_columns(episode: Episode, waits: Sequence[Wait]) -> Row:
     cut_off = 0
     for gap in episode.gaps:
         cut_off |= gap.cut_off
     return {
+        "id": episode.id,
         "kind": episode.kind,
         "host": episode.host,
         "peer": episode.peer,
-        "cut_off": list(members(cut_off)),
+        "cut_off": list(members(cut_off)) or sorted({wait.node for wait in waits}),
         "links": episode.links,
         "broke": episode.broke,
+        "restarted": episode.restarted,
     }
 
 
@@ -86,19 +97,14 @@ def _reaction_columns(episode: Episode, last: Gap, end: float, reactions: Reacti
     return {"noticed": noticed, "outcome": outcome, "cause": cause}
 
 
-def _join_columns(last: Gap, watches: Mapping[Gap, Watch], deliveries: Deliveries) -> Row:
+def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
     """Describe the link that closed the last gap, if one did."""
     link = last.new_link
     if link is None:
         return {}
     cut_off, _ = last.joined_parts
     new_host, new_peer = (link.i, link.j) if holds(cut_off, link.i) else (link.j, link.i)
-    columns = {
-        "new_host": new_host,
-        "new_peer": new_peer,
-        "joined": last.closed,
-        "resumed": deliveries.first_between(last.joined_parts, last.closed),
-    }
+    columns = {"new_host": new_host, "new_peer": new_peer, "joined": last.closed}
     if watch := watches.get(last):
         columns |= {"reconciled": watch.reconciled, "cleaned": watch.cleaned}
     return columns
@@ -117,12 +123,80 @@ def _tree_columns(episode: Episode, gaps: Sequence[Gap]) -> Row:
     return columns
 
 
-def _path_columns(gaps: Sequence[Gap], end: float, seconds: float, outcome: str) -> Row:
-    """Divide the seconds between physics and the protocol."""
-    with_path = seconds_with_path(gaps, end)
-    columns = {"no_path_seconds": round(seconds - with_path, 6), "protocol_seconds": with_path}
-    outage = seconds_with_path(_splits_of_tree(gaps), end)
-    if outage and outcome not in ("contact", "exchange"):
+def _first_delivery(gaps: Sequence[Gap], deliveries: Deliveries) -> float:
+    """Return when (s) an event first passed between the parts that were joined last, or NaN."""
+    joined = [gap for gap in gaps if gap.new_link]
+    return deliveries.first_between(joined[-1].joined_parts, joined[-1].closed) if joined else math.nan
+
+
+def _resumption(waits: Sequence[Wait]) -> float:
+    """Return the first delivery (s) in these pairs' flows since the last of the pairs was due, or NaN."""
+    last_due = max(wait.due for wait in waits)
+    return min((wait.resumed for wait in waits if last_due <= wait.resumed < math.inf), default=math.nan)
+
+
+def _end_of(waits: Sequence[Wait]) -> float:
+    """Return when (s) service resumed for these pairs, or else when the last stopped waiting."""
+    waited_until = max(wait.until for wait in waits)
+    resumed = _resumption(waits)
+    return waited_until if math.isnan(resumed) else min(resumed, waited_until)
+
+
+def _interrupted(waits: Sequence[Wait], since: float | None) -> list[Span]:
+    """Return the times in which these pairs waited with a radio path, until service resumed.
+
+    If a path had existed `since` an earlier time (s), the time until the first of them counts too.
+    """
+    spans = sorted(span for wait in waits for span in wait.interrupted)
+    if not spans:
+        return []
+    if since is not None:
+        spans.append((since, spans[0][0]))
+    end = _end_of(waits)
+    return [(start, min(stop, end)) for start, stop in spans if start < end]
+
+
+def _is_without_tree(episode: Episode, off_tree: BroadcastTimes) -> bool:
+    """Return whether mere contacts stood in for service links. Only the pairs then show what the protocol took."""
+    if episode.kind in ("link", "client"):
+        return False
+    if episode.kind == "route" or any(gap.new_link and gap.new_link.kind == "partition" for gap in episode.gaps):
+        return True
+    return episode.host is not None and off_tree.overlap(episode.host, episode.broke, episode.broke)
+
+
+def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float, is_without_tree: bool) -> Row:
+    """Divide the seconds between physics and the protocol's phases. The last gap or wait ended at `end` (s)."""
+    broke = episode.broke
+    columns: Row = {}
+    spans = [(broke, end)] if episode.kind == "route" else times_with_path(episode.gaps, end)
+    relayed = [wait for wait in waits if wait.due < end and not episode.is_return_of(wait)]
+    if is_without_tree and episode.kind == "host" and relayed:
+        spans += _interrupted(relayed, since=None if any(gap.lost_link for gap in episode.gaps) else broke)
+        columns["bypassed"] = _resumption(relayed)
+    afterwards = [wait for wait in waits if wait.due >= end and (is_without_tree or episode.is_return_of(wait))]
+    spans += _interrupted(afterwards, since=end)
+    served = max([end, *(stop for _, stop in spans)])
+    columns["seconds"] = round(served - broke, 6)
+    with_path = covered(spans, broke, served)
+    columns["no_path_seconds"] = round(served - broke - with_path, 6)
+    if waits or with_path or not is_without_tree:
+        columns["protocol_seconds"] = with_path
+
+    restarted = served if math.isnan(episode.restarted) else min(episode.restarted, served)
+    before_restart = covered(spans, broke, restarted)
+    if not is_without_tree:
+        noticed = broke if episode.kind == "startup" else row["noticed"]
+        detection = before_restart if math.isnan(noticed) else covered(spans, broke, min(noticed, restarted))
+        columns |= {"detection_seconds": detection, "search_seconds": round(before_restart - detection, 6)}
+    if episode.kind == "host":
+        columns["down_seconds"] = round(restarted - broke - before_restart, 6)
+        if relayed or not is_without_tree:
+            columns["bypass_seconds"] = before_restart
+        if not math.isnan(episode.restarted) and (afterwards or not is_without_tree):
+            columns["return_seconds"] = round(with_path - before_restart, 6)
+    outage = covered(times_with_path(_splits_of_tree(episode.gaps), end), broke, end)
+    if outage and row["outcome"] not in ("contact", "exchange"):
         columns["outage_seconds"] = outage
     return columns
 

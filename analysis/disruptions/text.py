@@ -1,7 +1,9 @@
 """A row of the table `disruptions` in words."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
+
+import pandas as pd
 
 # By `kind`, or by `cause` where that tells more.
 _BREAKS = {
@@ -11,6 +13,7 @@ _BREAKS = {
     "broker_down": "client {host} lost its broker {peer}, which went down",
     "client": "client {host} lost its broker {peer}",
     "partition": "hosts {host} and {peer} lost the last contact between their parts",
+    "route": "a route lost its link between {host} and {peer}",
     **dict.fromkeys(("closed", "exchange"), "the tree link between {host} and {peer} was closed"),
     "radio": "the tree link between {host} and {peer} broke",
 }
@@ -24,10 +27,23 @@ OUTCOMES = {
     "return": "a return to the same broker",
     "restart": "the host had restarted and joined",
     "contact": "radio contact was back",
+    "rerouted": "events flowed again",
     "left_tree": "the hosts had left the tree",
     "host_down": "a host went down before it could join",
     "open": "the run ended",
 }
+
+
+def costliest[R: Mapping[str, Any]](rows: Iterable[R]) -> list[R]:
+    """Return the rows that cost something avoidable, those with the most losses and then with the most delay first."""
+    return sorted((row for row in rows if any(_cost(row))), key=_cost, reverse=True)
+
+
+def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
+    """Without radio links, and in runs of earlier releases, nothing tells what was avoidable."""
+    if pd.isna(row["avoidable_pairs"]):
+        return row["lost_expected_pairs"], row["delayed_pairs"]
+    return row["avoidable_pairs"], row["avoidable_delay"]
 
 
 def describe(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
@@ -35,6 +51,8 @@ def describe(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
     hosts = {key: names.get(row[key], row[key]) for key in ("host", "peer")}
     if row["kind"] == "startup" and row["broke"]:
         return "host {host} started".format_map(hosts)
+    if (row["kind"], row["cause"]) == ("route", "closed"):
+        return "host {host} lost its route to {peer}, although no link broke".format_map(hosts)
     if row["kind"] in ("host", "link") or row["cause"] == "broker_down":
         return _BREAKS[row["cause"]].format_map(hosts)
     return _BREAKS[row["kind"]].format_map(hosts)

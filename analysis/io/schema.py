@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from roamcast.analysis.definitions.purposes import PURPOSES
+from roamcast.analysis.definitions.reasons import PARTS
 from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
 from roamcast.node.schema import records as record_kinds
@@ -152,7 +153,7 @@ TABLES = {
             ),
             Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
             Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
-            Column("hops", "int64", "", "tree links crossed by the first delivery; null: never delivered"),
+            Column("hops", "int64", "", "links crossed, also those of roaming clients; null: never delivered"),
             Column(
                 "recovered",
                 "bool",
@@ -182,19 +183,11 @@ TABLES = {
                 "s",
                 "maximum offset between the two hosts' clocks; null if both times come from one clock",
             ),
-            Column(
-                "reason",
-                "string",
-                "",
-                "why it was lost; null if delivered in time. Without `subscriber_up`, it is null or `unknown`",
-            ),
+            Column("reason", "string", "", "[why](../concepts/delivery.md#why-a-pair-was-lost) it was lost, or null"),
             Column("detail", "string", "", "the evidence in the records"),
-            Column(
-                "disruption",
-                "string",
-                "",
-                "the `id` of the disruption that parted the two hosts while the event was lost or delayed, or null",
-            ),
+            Column("disruption", "string", "", "the `id` of the disruption in which it was lost or delayed, or null"),
+            Column("part", "string", "", "its part of the `budget`; null unless it was lost or held up"),
+            Column("held_up", "double", "s", "by how much it was slower than its flow's quickest; null up to 0.1 s"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
             Column("far", "int64", "", "the far host of that hop"),
             Column("speed", "double", "m/s", "the subscriber's speed at publication; null if unknown"),
@@ -233,6 +226,34 @@ TABLES = {
         _interval(_I, _J),
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
+    "interruptions": Table(
+        "one row per time in which a flow's lost or held-up events waited although a radio path existed; see "
+        "[Interruptions](../concepts/disruptions.md#interruptions)",
+        (
+            Column("source", "int64", "", "the publisher's host"),
+            Column("node", "int64", "", "the subscriber's host"),
+            Column("client", "string", "", "the subscriber's client name on that host"),
+            Column("began", "double", "s", "when the first such event was published, or a path opened"),
+            Column("ended", "double", "s", "the next delivery, the last event's deadline, or the end of the path"),
+            Column("seconds", "double", "s", "the duration; null if the links are unknown: it may be a partition"),
+            Column("resolution", "double", "s", "the mean time between the flow's events; null if it has only one"),
+            Column("lost_pairs", "int64", "", "the pairs that waited in it, and missed the deadline"),
+            Column("delayed_pairs", "int64", "", "those that met the deadline"),
+            Column("disruption", "string", "", "the `id` of the first disruption that one of them names, or null"),
+            _in_window("always true, because the table covers only the pairs of"),
+        ),
+    ),
+    "budget": Table(
+        "one row per [part](../concepts/disruptions.md#the-budget) of the pairs in the measured window that were lost "
+        "or held up. The numbers are null for a part that the run cannot tell from others",
+        (
+            Column("part", "string", "", ", ".join(f"`{part}`" for part in PARTS)),
+            Column("lost_pairs", "int64", "", "pairs that missed the deadline, also at hosts that were down"),
+            Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
+            Column("delayed_pairs", "int64", "", "held-up pairs whose avoidable delay lies mostly in this part"),
+            Column("delay_seconds", "double", "s", "the part's share of all pairs' `held_up`"),
+        ),
+    ),
     "disruptions": Table(
         "one row per episode in which service was cut, whatever followed; see "
         "[Disruptions](../concepts/disruptions.md). A time is null if that step did not happen",
@@ -242,28 +263,28 @@ TABLES = {
                 "kind",
                 "string",
                 "",
-                "what was lost: a tree `link`, a `client`'s broker, a `host`, or without the tree the last contact "
-                "across a `partition`. In a `startup`, hosts have yet to join for the first time",
+                "what was lost: a tree `link`, a `client`'s broker, a `host`, or without the tree a `route` or the "
+                "last contact across a `partition`. In a `startup`, hosts have yet to join for the first time",
             ),
             Column(
                 "cause",
                 "string",
                 "",
-                "`radio` contact ended, an end `closed` a link that had contact, a planned `exchange`, a host's "
-                "`crash` or orderly `stop`, `broker_down` for its client, or `start`",
+                "`radio` contact ended, an end `closed` a link or a route that had contact, a planned `exchange`, "
+                "a host's `crash` or orderly `stop`, `broker_down` for its client, or `start`",
             ),
             Column(
                 "outcome",
                 "string",
                 "",
                 "`repair`, `merge` after an election, `exchange`, `handoff`, `reattachment` to another broker with "
-                "`handoff = false`, `return` to the same broker, `restart`, "
+                "`handoff = false`, `return` to the same broker, `restart`, `rerouted`, "
                 "`formed` after a start-up, `contact` came back, `left_tree`, `host_down` for the last broker or the "
                 "client that was cut off, or still `open`",
             ),
             Column("host", "int64", "", "the end in the smaller part, the client, or the host that went down"),
             Column("peer", "int64", "", "the other end of the lost link"),
-            Column("cut_off", "list<int64>", "", "the hosts that the break cut off from the largest part"),
+            Column("cut_off", "list<int64>", "", "the hosts cut off from the largest part, or a route's subscribers"),
             Column("links", "list<string>", "", "the lost tree links, as in `tree_links`"),
             Column("new_links", "list<string>", "", "the tree links that joined the parts"),
             Column("new_host", "int64", "", "of the link that ended the episode, the end that had been cut off"),
@@ -271,22 +292,30 @@ TABLES = {
             Column("broke", "double", "s", "when service was cut"),
             Column("noticed", "double", "s", "when the first node recorded the loss"),
             Column("bypassed", "double", "s", "when the parts that a fallen host had connected were joined again"),
+            Column("restarted", "double", "s", "when that host was up again"),
             Column("joined", "double", "s", "when all that was cut off had a link again"),
             *_ROUTES,
-            Column("resumed", "double", "s", "the first delivery between the joined parts, within one deadline"),
-            Column("seconds", "double", "s", "from `broke` until `joined`, `host_down` or the run's end"),
+            Column("resumed", "double", "s", "the first delivery after its last avoidable pair, or after the join"),
+            Column("seconds", "double", "s", "from `broke` until [its end](../concepts/disruptions.md#the-phases)"),
             Column("no_path_seconds", "double", "s", "the part without any radio path; null if the links are unknown"),
-            Column("protocol_seconds", "double", "s", "the rest, in which a protocol could have joined the parts"),
+            Column("protocol_seconds", "double", "s", "the rest; null without a tree if no pair shows it"),
+            Column("detection_seconds", "double", "s", "the part of that until `noticed`; null without a tree"),
+            Column("search_seconds", "double", "s", "its part from then until `joined` or `restarted`; null likewise"),
+            Column("bypass_seconds", "double", "s", "for a fallen host, the protocol's time until `restarted`"),
+            Column("down_seconds", "double", "s", "the rest of its downtime"),
+            Column("return_seconds", "double", "s", "the protocol's time from `restarted` until the host was served"),
             Column(
                 "outage_seconds",
                 "double",
                 "s",
-                "the part of that in which the tree of the running brokers was split; null if there was none, and for "
-                "the outcomes `contact` and `exchange`",
+                "the time with a path in which the tree of the running brokers was split; null if there was none, "
+                "and for the outcomes `contact` and `exchange`",
             ),
             Column("lost_pairs", "int64", "", "its `outcomes` that missed the deadline, also at hosts that were down"),
             Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
             Column("delayed_pairs", "int64", "", "its `outcomes` that met the deadline"),
+            Column("avoidable_pairs", "int64", "", "its lost pairs within the bound; null if the links are unknown"),
+            Column("avoidable_delay", "double", "s", "its pairs' `held_up` beyond the bound, summed; null likewise"),
             *_traffic("tested the old links, and found and opened the new ones"),
             _in_window("it has pairs, or overlaps"),
         ),

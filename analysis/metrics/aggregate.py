@@ -12,6 +12,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.facts import AllPairs, Delivered, Flows, percentiles
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.metrics import flows, returns
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ class Breakdown(NamedTuple):
     early         delivered before the publication, by more than the clock error
     withheld      without a latency, because the clock error has no bound
     recovered     by backfill, recovery or handoff
-    hops_sum      tree links crossed
+    hops_sum      links crossed
     percentiles   latency percentiles 0 to 100 (s), or None; only in classes, kinds, nodes and sources
     """
 
@@ -134,7 +135,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
     bound = values("bound", math.inf)
     in_time = values("in_time")
     hops = values("hops", 0)
-    undecided = ~values("subscriber_up", False) & np.asarray(outcomes["reason"].is_valid())
+    undecided = np.asarray(pc.equal(outcomes["detail"], MAYBE_DELIVERED[1]).fill_null(False))
     summands = {
         "expected": np.ones_like(in_time),
         "undecided": undecided,

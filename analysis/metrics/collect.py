@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
+from roamcast.analysis.disruptions.interruptions import interruption_facts
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
 from roamcast.analysis.network import modes, roaming, tree, uptime
@@ -186,6 +187,12 @@ def _losses(result: RunResult) -> Iterator[object]:
     yield facts.Lost(result.breakdown.reasons.groupby("reason")["expected"].sum().to_dict())
 
 
+def _waits(result: RunResult) -> Iterator[object]:
+    yield interruption_facts(result.interruptions, result.resolutions, result.run.radio_known)
+    if len(result.resolutions):
+        yield facts.Budget(result.budget.set_index("part"))
+
+
 def _connectivity(result: RunResult) -> Iterator[object]:
     run = result.run
     rows = result.disruptions
@@ -209,4 +216,4 @@ def _optional(result: RunResult) -> Iterator[object]:
     yield result.signals.fades
 
 
-ANALYSIS_FACTS = (_losses, _connectivity, _optional)
+ANALYSIS_FACTS = (_losses, _waits, _connectivity, _optional)

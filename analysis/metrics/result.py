@@ -53,6 +53,9 @@ class RunResult:
 
     # Disruptions
     disruptions: pd.DataFrame  # disruptions.table.build_table, with the traffic
+    interruptions: pd.DataFrame  # this and the next: as their tables
+    budget: pd.DataFrame
+    resolutions: np.ndarray  # Waits.resolutions
     activities: Mapping[Any, Any]  # sequences.activities.find_activities, of the whole run
 
     # Delivery

@@ -1,6 +1,7 @@
 """When the nodes of the strategy `adaptive` had left the tree (docs/concepts/adaptive.md)."""
 
 from collections import defaultdict
+from collections.abc import Collection
 
 import pandas as pd
 
@@ -57,3 +58,7 @@ class BroadcastTimes:
     def overlap(self, node: int, start: float, end: float) -> bool:
         """Return whether the node took part in broadcasts at some time from `start` to `end` (s)."""
         return any(up <= end and start <= down for up, down in self._by_node.get(node, ()))
+
+    def overlap_any(self, nodes: Collection[int], start: float, end: float) -> bool:
+        """Return whether one of the nodes did. Without `nodes`, any node counts."""
+        return any(self.overlap(node, start, end) for node in nodes or self._by_node)

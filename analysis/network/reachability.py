@@ -33,7 +33,7 @@ class ContactGraph:
         down = down[order].astype(float)
         self._last = np.nextafter(down, -np.inf)
         self._timeline = Timeline(self._up, down)
-        self._hosts = hosts
+        self.hosts = hosts
 
     @classmethod
     def from_intervals(cls, radio_links: pd.DataFrame, uptime: pd.DataFrame, hosts: int) -> ContactGraph:
@@ -82,8 +82,8 @@ class ContactGraph:
 
     def _search(self, rows: np.ndarray, source: int, start: float, end: float, targets: Sequence[int] = ()) -> Arrivals:
         """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""
-        time = np.full(self._hosts, np.inf)
-        hops = np.zeros(self._hosts, dtype=np.int64)
+        time = np.full(self.hosts, np.inf)
+        hops = np.zeros(self.hosts, dtype=np.int64)
         time[source] = start
         if not len(rows):
             return Arrivals(time, hops)

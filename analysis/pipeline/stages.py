@@ -24,9 +24,13 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
 from roamcast.analysis.disruptions import routes
+from roamcast.analysis.disruptions.budget import split_budget
+from roamcast.analysis.disruptions.costs import Costs, complete_outcomes, find_costs
 from roamcast.analysis.disruptions.episodes import Episode
+from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.history import run_episodes
-from roamcast.analysis.disruptions.pairs import assign_pairs
+from roamcast.analysis.disruptions.interruptions import interruption_table
+from roamcast.analysis.disruptions.service import without_hosts
 from roamcast.analysis.disruptions.table import build_table
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
@@ -75,7 +79,6 @@ class BucketResult(NamedTuple):
 
     totals: EventTotals
     counts: dict[str, pa.Table]
-    disrupted: np.ndarray  # the counts of `assign_pairs`
 
 
 def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
@@ -137,9 +140,8 @@ def evaluate_bucket(
 ) -> BucketResult:
     """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
     results = evaluate_events(network.state, records)
-    outcomes, disrupted = assign_pairs(results.outcomes, network.disruptions, network.run, network.host_count)
-    tables.write("outcomes", outcomes, part=bucket)
-    return BucketResult(results.totals, aggregate.partial_counts(outcomes, network.run.window), disrupted)
+    tables.write("outcomes", results.outcomes, part=bucket)
+    return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
 
 
 def build_result(
@@ -163,7 +165,16 @@ def build_result(
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     suspended = modes.suspensions(records, spans.uptime)
-    disruptions, moves, activities = _disruptions(network, buckets, totals, suspended, tables)
+    off_tree = modes.BroadcastTimes(broker_uptime if run.treeless else suspended)
+    contacts = without_hosts(spans.contacts, network.outsiders.bystanders)
+    costs = find_costs(run, network.disruptions, contacts, network.state, off_tree, tables)
+    disruptions, moves, activities = _disruptions(network, costs, totals, off_tree, tables)
+    interruptions = interruption_table(costs.interruptions, run.radio_known)
+    tables.write("interruptions", interruptions)
+    assert network.state.evidence is not None
+    budget, parts = split_budget(costs.waits.pairs, disruptions, network.state.evidence, run.radio_known)
+    tables.write("budget", budget)
+    complete_outcomes(costs, parts, tables)
     result = RunResult(
         run=run,
         tables=tables,
@@ -177,6 +188,9 @@ def build_result(
         repairs=tree.repairs(records, run.window),
         seeking_times=tree.seeking_times(records, run.window),
         disruptions=disruptions,
+        interruptions=interruptions,
+        resolutions=costs.waits.resolutions,
+        budget=budget,
         activities=activities,
         links=tree.link_changes(records, run.window),
         shape=tree.sample_shape(
@@ -207,17 +221,17 @@ def build_result(
 
 @paused_gc()
 def _disruptions(
-    network: Network, buckets: Sequence[BucketResult], totals: EventTotals, suspended: pd.DataFrame, tables: RunTables
+    network: Network, costs: Costs, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables
 ) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, ingest, spans = network.run, network.ingest, network.intervals
     records = ingest.tables
-    watches = routes.watch_routes(network.disruptions, records, modes.BroadcastTimes(suspended))
+    watches = routes.watch_routes(network.disruptions, records, off_tree)
     lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
     if not lacks_records and not network.outsiders.brokers:
         routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
-    counts = np.sum([bucket.disrupted for bucket in buckets], axis=0)
-    disruptions = build_table(run, network.disruptions, watches, counts, records, tables)
+    reactions = Reactions(records, run.hands_off)
+    disruptions = build_table(run, costs, watches, reactions, Deliveries(tables, run.deadline), off_tree)
     moves = None
     if network.attachments is not None:
         moves = roaming.moves(network.movement, records, network.attachments, totals.attachments, disruptions)

@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.definitions.facts import Disruptions, LatencyParts, Modes, Repairs, Tree
+from roamcast.analysis.definitions.facts import Disruptions, Interruptions, LatencyParts, Modes, Repairs, Tree
 from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
 from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.disruptions.interruptions import find_interruptions, interruption_facts, interruption_table
+from roamcast.analysis.disruptions.waits import find_waits
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
@@ -163,4 +165,8 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
-        return compute_metrics(*collect_facts(measured), parts, unknown=(Disruptions, Modes, Repairs, Tree))
+        waits = find_waits(outcomes, self._config)
+        found = find_interruptions(waits.pairs, self._intervals.contacts, scenario.workload.roam)
+        interrupted = interruption_facts(interruption_table(found, True), waits.resolutions, radio_known=True)
+        unknown = Disruptions, Interruptions, Modes, Repairs, Tree
+        return compute_metrics(*collect_facts(measured), parts, interrupted, unknown=unknown)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from roamcast.analysis.definitions.reasons import REASONS, WITHOUT_RADIO
+from roamcast.analysis.definitions.reasons import REASONS, SUBSCRIBER_DOWN, WITHOUT_RADIO
 from roamcast.analysis.delivery.areas import destination
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.network import roaming
@@ -34,7 +34,6 @@ MAX_COMPLETE_BYTES = 40_000  # The complete traces take about this much of the p
 TRANSMISSION_BYTES, RECEPTION_BYTES = 20, 4  # Each takes about this much of the page.
 TICK = 1e-4  # s
 # The delivery ratio leaves out the pairs of hosts that were down. The report shows their losses too.
-SUBSCRIBER_DOWN = "subscriber_down"
 _DOWN_MEANING = "the subscriber's host was down; only the ratio over all subscribers counts it"
 _DOWN_DETAIL = "the section on churn names the hosts"
 _CODES = {outcome: code for code, outcome in enumerate(RECEPTIONS)}

@@ -7,6 +7,7 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.definitions.facts import Sent, share
+from roamcast.analysis.definitions.reasons import SUBSCRIBER_DOWN
 from roamcast.analysis.definitions.registry import METRICS, compute_metrics
 from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
@@ -17,7 +18,7 @@ from roamcast.analysis.report import charts, flow_table, run_details
 from roamcast.analysis.report.channel import channel_series
 from roamcast.analysis.report.churn import Churn, find_churn
 from roamcast.analysis.report.disruption_tables import disruption_tables
-from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, loss_reasons
+from roamcast.analysis.report.event_traces import loss_reasons
 from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page

@@ -3,14 +3,13 @@
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from roamcast import validity
 from roamcast.analysis.comparison.confidence import Estimate, estimate
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
-from roamcast.analysis.disruptions.text import describe
+from roamcast.analysis.disruptions.text import costliest, describe
 from roamcast.analysis.io.catalog import flatten
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.diagnostics import Diagnostic
@@ -29,6 +28,7 @@ HEADLINE = {
 }
 # These rows are added where they are not zero.
 OCCASIONAL = ("delivered_late", "broadcast_share", "repairs", "roam_moves")
+INTERRUPTION_HEADLINE = {"interruptions", "interruption_median", "interruption_worst", "interruption_resolution"}
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = (
     *("host_churn", "link_churn", "return_wait_median", "return_ratio", "latency_all_p95"),
@@ -138,6 +138,8 @@ class Summary(Mapping[str, float]):
         if self.no_subscriber_stayed_up:
             headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
         headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
+        if self.get("interruptions", 0) > 0:
+            headline = headline | INTERRUPTION_HEADLINE
         rows = [
             self._row(m)
             for m in known
@@ -233,25 +235,18 @@ def align(rows: Sequence[Sequence[str]], gap: str = "  ") -> list[str]:
 
 
 def costliest_disruption(rows: Sequence[Mapping[str, Any]], names: Mapping[int, str]) -> str:
-    """Return two lines on the row of `disruptions` that lost, or else delayed, the most pairs. Empty if none did.
-
-    Another row follows if it took more from the delivery ratio, which leaves out hosts that were down.
-    """
-    costliest = max(rows, key=itemgetter("lost_pairs", "delayed_pairs"), default=None)
-    if costliest is None or not costliest["lost_pairs"] + costliest["delayed_pairs"]:
+    """Return two lines on the row of `disruptions` that cost most of what was avoidable. Empty if nothing was."""
+    ranked = costliest(rows)
+    if not ranked:
         return ""
-    text = _describe_with_cost(costliest, names)
-    for_ratio = max(rows, key=itemgetter("lost_expected_pairs"))
-    if for_ratio["lost_expected_pairs"] > costliest["lost_expected_pairs"]:
-        text += f"\nfor the delivery ratio, {_describe_with_cost(for_ratio, names)}"
+    row = ranked[0]
+    text = f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s"
+    if (row["protocol_seconds"] or 0) > 0:
+        text += f"; the protocol took {format_seconds(row['protocol_seconds'])}"
+    text += f"\npairs: {format_cost(row)}"
+    if row["avoidable_pairs"] is not None and row["avoidable_pairs"] < row["lost_pairs"]:
+        text += f"; {int(row['avoidable_pairs']) or 'none'} of the losses were avoidable"
     return text
-
-
-def _describe_with_cost(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
-    duration = format_seconds(row["seconds"])
-    if (row["no_path_seconds"] or 0) > 0:
-        duration += f" ({format_seconds(row['no_path_seconds'])} without a radio path)"
-    return f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s, for {duration}\npairs: {format_cost(row)}"
 
 
 def format_cost(row: Mapping[str, Any]) -> str:

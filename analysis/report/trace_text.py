@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED, SUBSCRIBER_DOWN
 from roamcast.analysis.network.transmission import Action, Transmission
 from roamcast.analysis.report.text import format_seconds
 from roamcast.analysis.tracing.trace import Trace
@@ -150,7 +150,7 @@ def _describe_fate(outcome: Outcome, names: Names) -> str:
     subscriber = f"{outcome['client']} at host {_hosts([outcome['node']], names)}"
     if outcome["in_time"]:
         return f"{subscriber}: delivered after {_describe_latency(outcome)}"
-    if outcome["reason"] is None:
+    if outcome["reason"] in (None, SUBSCRIBER_DOWN):
         return f"{subscriber}: lost while the host was down, which counts only in the ratio over all subscribers"
     if (outcome["reason"], outcome["detail"]) == MAYBE_DELIVERED:
         return f"{subscriber}: not counted, because {outcome['detail']}"

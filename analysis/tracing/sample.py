@@ -8,6 +8,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.definitions.reasons import is_decided
+
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
 
@@ -69,10 +71,9 @@ def even_order(count: int) -> np.ndarray:
 
 def decided_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:
     """Yield the pairs that count in `ratio_all`, and so also those whose subscriber's host was down."""
-    may_have_arrived = ~pc.field("subscriber_up") & pc.field("reason").is_valid()
-    needed = dict.fromkeys([*columns, "local", "subscriber_up", "reason"])
+    needed = dict.fromkeys([*columns, "local", "detail"])
     for batch in tables.batches("outcomes", list(needed)):
-        yield batch.filter(~pc.field("local") & ~may_have_arrived).select(columns)
+        yield batch.filter(is_decided()).select(columns)
 
 
 def lost_pairs(tables: RunTables, columns: list[str]) -> Iterator[pa.Table]:

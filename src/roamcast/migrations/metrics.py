@@ -48,6 +48,8 @@ REDEFINITIONS = (
             *("bytes_reconcile", "bytes_subscriptions", "messages_reconcile", "messages_subscriptions"),
         ),
     ),
+    # Broken routes are disruptions, a dead relay has its own reason, and a roaming client's link is a hop.
+    Redefinition(22, ("lost_*", "disruptions", "disruption_worst", "hops_mean", "path_stretch")),
 )
 RETIRED = {
     "dual_share": RetiredMetric(

@@ -12,7 +12,7 @@ from roamcast.migrations import metrics
 from roamcast.migrations.formats import Format
 
 # Raise the version when a table or a counting rule changes. Runs that have their records are then analysed again.
-TABLES = Format("tables and studies", 22)
+TABLES = Format("tables and studies", 23)
 # Every table that a released version wrote, by the first such version. Version 0 had only a study's table of runs.
 RELEASED_TABLES = {
     10: (
@@ -21,6 +21,7 @@ RELEASED_TABLES = {
     ),
     16: ("energy",),
     21: ("repairs", "handoffs", "positions"),
+    22: ("disruptions",),
 }
 # The codes of warnings that no longer exist, each with the one that stands in for it.
 _RETIRED_CODES = {"forged-messages": "recording-problem", "missing-unicasts": "recording-problem"}

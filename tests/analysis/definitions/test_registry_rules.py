@@ -13,7 +13,7 @@ from tests.analysis.support.memory_tables import frame
 NAN = math.nan
 PERCENTILES = np.arange(101) / 10
 DISRUPTIONS = frame(
-    "seconds broke joined reconciled cleaned reconciliation_messages reconciliation_bytes",
+    "protocol_seconds broke joined reconciled cleaned reconciliation_messages reconciliation_bytes",
     (1.0, 9.0, 10.0, 11.0, 14.0, 2, 100),
     (7.0, 13.0, 20.0, 22.0, 25.0, 4, 300),
     (2.0, 28.0, 30.0, 39.0, 60.0, 6, 500),

@@ -91,7 +91,8 @@ def test_hosts_that_were_down_are_counted_separately(outcomes, result):
     # 6 is down from 55 to 70: events 3 (45-55 is up to the very end), 4, 5 and 6
     assert down == {("0.1.4", 6), ("0.1.5", 6), ("0.1.6", 6)}
     assert result.numbers["node_down"] == 3
-    assert outcomes.loc[list(down), "reason"].isna().all()
+    assert outcomes.loc[list(down), "reason"].notna().all()
+    assert [reason(outcomes, number, 6) for number in (4, 5, 6)] == ["link_broke", *["subscriber_down"] * 2]
 
 
 def test_counts_and_latency(result):

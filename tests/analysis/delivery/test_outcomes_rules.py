@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
+from roamcast.analysis.delivery.loss_causes import SUBSCRIBER_FELL
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_grouped
 from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.network.routing import TableHop
@@ -40,7 +41,7 @@ def test_a_subscription_must_last_from_the_grace_to_the_deadline_or_the_expiry(s
 
 def test_a_request_that_the_node_never_saw_is_expected_only_if_the_host_was_down():
     facts = {"subscribed": [], "requested": [(2, 0, END)]}
-    assert rows("node_down", "reason", up={2: [(0, 12)]}, **facts) == [(True, None)]
+    assert rows("node_down", "reason", up={2: [(0, 12)]}, **facts) == [(True, "stale_route")]
     assert rows(**facts) == []
 
 
@@ -209,7 +210,7 @@ def test_a_row_has_the_events_size_its_first_delivery_and_the_distance_in_space(
     ("facts", "reason"),
     [
         ({"radio": radio(b_from=12.5)}, MAYBE_DELIVERED),
-        ({"radio": radio(b_from=14)}, (None, None)),
+        ({"radio": radio(b_from=14)}, SUBSCRIBER_FELL),
         ({"radio": radio(b_from=16), "radio_known": False}, MAYBE_DELIVERED),
     ],
 )

@@ -328,8 +328,11 @@ def test_every_outcome_equals_the_recomputation(analysed):
                 )
             assert row["speed"] == pytest.approx(trajectories[node].speed(t), abs=1e-3)
             assert row["subscriber_up"] == oracle.up(node, t, until)
-            if in_time or not row["subscriber_up"]:
+            if in_time:
                 assert pd.isna(row["reason"])
+            elif not row["subscriber_up"]:
+                assert pd.notna(row["reason"])
+                assert row["reason"] == "subscriber_down" or got or oracle.up(node, t, t)
             else:
                 expected = oracle.reason(event, source, t, node, bound, got[0] if got else None)
                 assert row["reason"] == expected, (event, node, client, row["detail"])

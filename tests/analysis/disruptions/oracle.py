@@ -170,7 +170,7 @@ class Oracle:
             self.spans.append((t, until, index, own))
             self.episodes[index]["protocol_seconds"] += until - t if has_path[index] else 0.0
 
-    def disruption_of(self, pair: dict) -> str | None:
+    def disruption_of(self, pair: dict) -> int | None:
         published = pair["published"]
         waited_until = pair["delivered"] if pair["in_time"] else published + self.run.deadline
         seconds = Counter()
@@ -186,4 +186,4 @@ class Oracle:
                     caught.add(index)
         if not caught:
             return None
-        return f"disruption-{max(caught, key=lambda index: (round(seconds[index], 6), -index))}"
+        return max(caught, key=lambda index: (round(seconds[index], 6), -index))

@@ -2,11 +2,15 @@
 
 import math
 
-from roamcast.analysis.disruptions.episodes import Gap, seconds_with_path
+from roamcast.analysis.disruptions.episodes import Gap, covered, times_with_path
 
 
 def gap(*path_changes, closed=math.inf):
     return Gap(0, None, None, [], list(path_changes), closed)
+
+
+def seconds_with_path(gaps, end):
+    return covered(times_with_path(gaps, end), 0, end)
 
 
 def test_a_path_lasts_until_its_contact_its_gap_or_the_run_ends():
@@ -17,3 +21,7 @@ def test_a_path_lasts_until_its_contact_its_gap_or_the_run_ends():
 
 def test_the_paths_of_several_gaps_count_once():
     assert seconds_with_path([gap(1, 10), gap(2, 3, 4, 12), gap(20, 21)], 100) == 12
+
+
+def test_only_the_time_between_two_limits_counts():
+    assert covered([(1, 10), (2, 3), (8, 12), (20, 21)], 2.5, 11) == 8.5

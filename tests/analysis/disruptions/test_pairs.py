@@ -6,8 +6,6 @@ import pytest
 from roamcast.analysis.disruptions.episodes import Episode, Gap
 from roamcast.analysis.disruptions.host_sets import set_of
 from roamcast.analysis.disruptions.pairs import assign_pairs
-from tests.analysis.support.in_memory import run_of
-from tests.analysis.support.rundirs import Log
 
 
 def cut(broke, *gaps, kind="link", host=1):
@@ -21,11 +19,9 @@ def pair(published, node=1, delivered=None, up=True):
     return {"published": published, "source": 0, "node": node, "delivered": delivered or 99.0, **state}
 
 
-def assigned(episodes, *pairs, **node):
-    log = Log(4, 99.0)
-    log.scenario["node"] = node
-    outcomes, counts = assign_pairs(pa.Table.from_pylist(list(pairs)), episodes, run_of(log), 4)
-    return [name and int(name.rpartition("-")[2]) for name in outcomes["disruption"].to_pylist()], counts.tolist()
+def assigned(episodes, *pairs, in_flight=1.0):
+    found = assign_pairs(pa.Table.from_pylist(list(pairs)), episodes, 10.0, in_flight, 4)
+    return [episodes.index(found[row]) if row in found else None for row in range(len(pairs))]
 
 
 @pytest.mark.parametrize(
@@ -42,20 +38,20 @@ def assigned(episodes, *pairs, **node):
     ],
 )
 def test_an_episode_catches_a_waiting_pair_whose_hosts_one_of_its_open_gaps_parts(outcome, episode):
-    assert assigned([cut(20.0, (25.0, 1), (23.0, 2))], outcome)[0] == [episode]
+    assert assigned([cut(20.0, (25.0, 1), (23.0, 2))], outcome) == [episode]
 
 
-def test_an_event_is_in_flight_for_longer_under_a_time_scale():
-    assert assigned([cut(20.0, (25.0, 1))], pair(18.5), pair(17.5), time_scale=2.0)[0] == [0, None]
+def test_an_event_may_be_in_flight_for_longer():
+    assert assigned([cut(20.0, (25.0, 1))], pair(18.5), pair(17.5), in_flight=2.0) == [0, None]
 
 
 @pytest.mark.parametrize(("kind", "episodes"), [("host", [0, None, None, None]), ("link", [None] * 4)])
 def test_a_crash_also_catches_the_older_pairs_that_its_own_host_lost(kind, episodes):
     pairs = [pair(15.0, up=False), pair(15.0), pair(15.0, node=2, up=False), pair(9.0, up=False)]
-    assert assigned([cut(20.0, (25.0, 1, 2), kind=kind)], *pairs)[0] == episodes
+    assert assigned([cut(20.0, (25.0, 1, 2), kind=kind)], *pairs) == episodes
 
 
 def test_the_episode_that_parted_a_pair_longest_counts_it_and_in_a_tie_the_oldest():
     episodes = [cut(20.0, (24.0, 1), (22.0, 3)), cut(21.0, (26.0, 1)), cut(50.0, (51.0, 1))]
     pairs = [pair(23.0), pair(20.5, delivered=24.0), pair(22.0, delivered=23.0), pair(23.5, up=False), pair(5.0)]
-    assert assigned(episodes, *pairs) == ([1, 0, 0, 1, None], [[0, 0, 2], [2, 1, 0], [0, 0, 0]])
+    assert assigned(episodes, *pairs) == [1, 0, 0, 1, None]

@@ -17,7 +17,7 @@ def link(i, j, up=1.0, down=END, kind="link", lost_contact=True):
 
 def episodes(links, departures=(), clients=(), contacts=(), late=None):
     hosts = {host for one in links for host in (one.i, one.j)}
-    uptime = frame("node up", *[(host, 30.0 if host == late else 0.0) for host in hosts])
+    uptime = frame("node up down", *[(host, 30.0 if host == late else 0.0, END) for host in hosts])
     return find_episodes(links, columns("i j up down", contacts), uptime, dict(departures), clients, 5.0, END)
 
 

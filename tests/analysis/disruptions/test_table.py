@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.disruptions.text import describe
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.report.text import Summary, costliest_disruption
+from roamcast.analysis.report.text import Summary
 from tests.analysis.support import simulated
 from tests.analysis.support.rundirs import Log
 
@@ -50,7 +50,7 @@ def test_a_closed_link_and_a_short_loss_of_all_paths_leave_whole_rows(tmp_path):
         log.add(1, t, "repair_ended", reconfiguration_id=link, cause="repair", outcome="elected", attempts=3, seconds=1)
     rows, numbers = analysed(log, tmp_path, "cause outcome broke joined no_path_seconds protocol_seconds")
     assert rows == [("closed", "merge", 11.92, 17.72, 0, 5.8), ("radio", "merge", 45.5, 56.93, 0.5, 10.93)]
-    assert (numbers["disruption_worst"], numbers["outage_worst"], numbers["outage_disconnected"]) == (11.43, 10.93, 1)
+    assert (numbers["disruption_worst"], numbers["outage_worst"], numbers["outage_disconnected"]) == (10.93, 10.93, 1)
 
 
 def test_contact_may_return_before_anyone_notices_or_never(tmp_path):
@@ -160,14 +160,3 @@ def test_a_loss_is_not_charged_to_a_longer_break_that_began_seconds_later(tmp_pa
     log.subscribe(1, 2.0, "app", [], "s")
     log.publish(0, 21.0, "0.1.1", {"kind": "a"})
     assert analysed(log, tmp_path, "broke lost_pairs")[0] == [(20, 1), (25, 0)]
-
-
-def test_the_summary_also_names_the_disruption_that_lowered_the_delivery_ratio():
-    common = {"kind": "host", "cause": "crash", "peer": None, "broke": 5, "seconds": 2, "no_path_seconds": 0}
-    rows = [
-        common | {"id": f"disruption-{host}", "host": host, "lost_pairs": lost, "lost_expected_pairs": expected}
-        for host, lost, expected in ((1, 9, 0), (2, 5, 4), (3, 3, 3))
-    ]
-    lines = costliest_disruption([row | {"delayed_pairs": 0} for row in rows], {}).splitlines()
-    assert lines[1] == "pairs: 9 lost (9 at hosts that were down), 0 delayed"
-    assert lines[2].startswith("for the delivery ratio, disruption-2: host 2 crashed")

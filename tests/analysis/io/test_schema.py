@@ -30,7 +30,7 @@ def test_the_kernels_use_the_documented_schemas():
 
 def test_every_table_with_times_says_whether_a_row_is_in_the_window():
     without = {name for name in TABLES if "in_window" not in arrow_schema(name).names}
-    assert without == {*RUN_TABLES, "warnings", "messages", "energy"}  # These hold totals.
+    assert without == {*RUN_TABLES, "warnings", "messages", "energy", "budget"}  # These hold totals.
 
 
 def test_no_table_is_named_like_a_record_kind():

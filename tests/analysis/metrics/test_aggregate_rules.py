@@ -37,8 +37,8 @@ def table(*pairs):
         (delivered(times=3, recovered=True), "reachable delivered repeats repeats recovered"),
         (lost(), "reachable"),
         (lost(bound=None), ""),
-        (lost(subscriber_up=False), "undecided"),
-        (lost(subscriber_up=False, reason=None), "reachable"),
+        (lost(subscriber_up=False, detail=MAYBE_DELIVERED[1]), "undecided"),
+        (lost(subscriber_up=False), "reachable"),
         (lost(delivered=30.0, times=1, recovered=True), "reachable late"),
         (delivered(bound=None), "delivered impossible"),
         (delivered(bound=11.0), "reachable delivered impossible"),
@@ -57,7 +57,7 @@ def test_what_a_pair_adds(pair, counts):
 
 def test_the_ratio_over_all_subscribers_has_the_decided_remote_pairs():
     pairs = [delivered(), lost(bound=None), delivered(local=True), delivered(local=True, node_down=True)]
-    pairs += [delivered(node_down=True), lost(node_down=True), lost(node_down=True, subscriber_up=False)]
+    pairs += [delivered(node_down=True), lost(node_down=True), lost(node_down=True, detail=MAYBE_DELIVERED[1])]
     classes = aggregate.by_class(table(*pairs), WINDOW)
     assert dict(zip(classes["class"], classes["expected"])) == {
         "counted": 2,

@@ -79,7 +79,8 @@ def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
     )
     result = analyse_run(path)
     lost = result.tables.read("outcomes").to_pandas().query("not in_time")
-    down, started, up = map(len, map(lost.query, ["reason.isna()", "node_down and reason.notna()", "not node_down"]))
+    lost = lost.assign(is_down=lost["reason"] == SUBSCRIBER_DOWN)
+    down, started, up = map(len, map(lost.query, ["is_down", "node_down and not is_down", "not node_down"]))
     assert min(down, started, up) > 0
     data, _ = trace_events(result)
     expected = lost["reason"].fillna(SUBSCRIBER_DOWN).value_counts().to_dict()

@@ -202,26 +202,22 @@ def test_a_host_that_was_down_before_the_window_is_churn_too(metrics, has_churn)
     assert Summary("", [metrics]).has_churn == has_churn
 
 
-def test_the_disruption_that_cost_the_ratio_most_follows_a_costlier_one_at_hosts_that_were_down():
-    def row(name, lost, expected, delayed, no_path=None):
-        cost = {
-            "lost_pairs": lost,
-            "lost_expected_pairs": expected,
-            "delayed_pairs": delayed,
-            "no_path_seconds": no_path,
-        }
-        crash = {"id": name, "kind": "host", "cause": "crash", "host": 1, "broke": 8.0, "seconds": 3.0}
-        return dict.fromkeys(arrow_schema("disruptions").names) | crash | cost
+def test_the_costliest_disruption_is_that_with_the_most_avoidable_losses_and_then_delay():
+    def row(name, lost, avoidable, delay, protocol_seconds=0.5):
+        cost = {"lost_pairs": lost, "lost_expected_pairs": 2, "delayed_pairs": 1, "protocol_seconds": protocol_seconds}
+        crash = {"id": name, "kind": "host", "cause": "crash", "host": 1, "broke": 8.0, "seconds": 50.0}
+        avoided = {"avoidable_pairs": avoidable, "avoidable_delay": delay}
+        return dict.fromkeys(arrow_schema("disruptions").names) | crash | cost | avoided
 
-    rows = [row("a", 0, 0, 90), row("b", 9, 2, 1, no_path=0.5), row("c", 5, 5, 0)]
+    rows = [row("a", 90, 0, 0.0), row("b", 2, 0, 7.0), row("c", 9, 3, 0.0), row("d", 2, 2, 9.0)]
     assert costliest_disruption(rows, {1: "ann"}).splitlines() == [
-        "b: host ann crashed at 8.0 s, for 3.00 s (500 ms without a radio path)",
-        "pairs: 9 lost (7 at hosts that were down), 1 delayed",
-        "for the delivery ratio, c: host ann crashed at 8.0 s, for 3.00 s",
-        "pairs: 5 lost, 0 delayed",
+        "c: host ann crashed at 8.0 s; the protocol took 500 ms",
+        "pairs: 9 lost (7 at hosts that were down), 1 delayed; 3 of the losses were avoidable",
     ]
-    assert costliest_disruption(rows[:1], {}).splitlines()[1:] == ["pairs: 0 lost, 90 delayed"]
-    assert costliest_disruption([row("d", 0, 0, 0)], {}) == ""
+    assert costliest_disruption(rows[:2], {}).endswith("pairs: 2 lost, 1 delayed; none of the losses were avoidable")
+    assert costliest_disruption(rows[:1], {}) == ""
+    without_links = row("e", 2, None, None, protocol_seconds=None)
+    assert costliest_disruption([without_links], {}) == "e: host 1 crashed at 8.0 s\npairs: 2 lost, 1 delayed"
 
 
 def test_the_title_of_a_run_has_its_real_end_and_each_setting_of_the_measurement():

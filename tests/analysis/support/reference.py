@@ -5,7 +5,8 @@ and with uncertain clocks. The records are stored, so that a change to the node 
 The latencies of `field` were recomputed from its delivery times, to include those below the clock error.
 The metrics of overhead, the tree and roaming were recomputed for the window, and those of recovery to include backfill.
 So were the losses of `field` in the last seconds before a crash, which are unknown.
-So were the reasons of losses at hosts that had just restarted, and the metrics that follow from `disruptions`.
+So were the reasons of losses at hosts that were down or had just restarted, the hops of roaming clients, and the
+metrics that follow from `disruptions`.
 The records lack the airtime of ACKs.
 """
 

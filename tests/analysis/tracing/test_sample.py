@@ -1,5 +1,6 @@
 """The pairs that are chosen for an explanation."""
 
+from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.tracing import lookup, sample
 from tests.analysis.support.memory_tables import MemoryTables
 
@@ -20,7 +21,8 @@ def times(pairs):
 
 def test_a_pair_is_lost_unless_it_is_local_or_a_power_cut_may_hide_its_delivery():
     down = {"subscriber_up": False, "node_down": True}
-    pairs = [pair(5), delivered(1, 0.1), pair(2, local=True), pair(3, **down), pair(4, reason=None, **down)]
+    pairs = [pair(5), delivered(1, 0.1), pair(2, local=True), pair(4, **down)]
+    pairs.append(pair(3, detail=MAYBE_DELIVERED[1], **down))
     lost, count = sample.sample_losses(MemoryTables(outcomes=pairs), 10)
     assert (times(lost), count) == ([4, 5], 2)
 
