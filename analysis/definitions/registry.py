@@ -442,7 +442,7 @@ METRICS: list[Metric] = [
            of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
            shown="known"),
     Metric("roam_moves", "Roaming", "handoffs", "count", NEITHER, of(Roaming, lambda f: f.handoffs),
-           "times a roaming client moved from one broker to another, except with handoff = false", shown="known"),
+           "times a roaming client moved to another broker, which asked the old one for its events", shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.attachments["detached_seconds"].dropna().median())),
            "time from the loss of a broker until the next attachment, with detection", shown="known"),

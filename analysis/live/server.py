@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
+from html import escape
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
@@ -96,7 +97,9 @@ class ReportServer(ThreadingTCPServer):
     def report_of(self, path: Path, folder: Path) -> bytes:
         """Return the report of a run, a study or a warehouse in the served folder. Raises RoamcastError."""
         if _is_servable(path / _REPORT, folder):
-            return (path / _REPORT).read_bytes()
+            # The page's commands name its folder.
+            location = f'<head><meta name="folder" content="{escape(str(path.resolve()))}">'
+            return (path / _REPORT).read_bytes().replace(b"<head>", location.encode(errors="replace"), 1)
         if self._render is None or not _has_results(path, folder):
             raise AnalysisError("There is no such report; the list of runs is at /")
         return self._render(path)

@@ -51,8 +51,10 @@ def find_churn(result: RunResult) -> Churn | None:
     down = down[~is_unknown(down["node"], down["start"], result.unknown_since)]
     if down.empty and not aggregate.class_totals(result.breakdown.classes, "node_down")["expected"]:
         return None
-    late = result.disruptions.query("kind == 'startup'").dropna(subset="host")
-    before_start = pd.DataFrame({"node": late["host"].astype(int), "start": 0.0, "end": late["broke"]})
+    starts = result.uptime.groupby("node")["up"].min()
+    has_own_startup = starts.index.isin(result.disruptions.query("kind == 'startup'")["host"].dropna())
+    late = starts[starts > 0] if result.run.world == "sim" else starts[has_own_startup]  # Real nodes never start at 0.
+    before_start = pd.DataFrame({"node": late.index, "start": 0.0, "end": late.to_numpy()})
     all_down = pd.concat([before_start, down], ignore_index=True)
     return Churn(all_down, down.groupby("node").size(), _count_pairs(result))
 

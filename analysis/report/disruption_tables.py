@@ -5,11 +5,13 @@ from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import Any, NamedTuple
 
+from roamcast.analysis.definitions.messages import list_hosts
 from roamcast.analysis.definitions.purposes import PURPOSES
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.sequence_diagrams import MAX_MARKS
 from roamcast.analysis.sequences.replacements import Row
 
+MAX_NAMED = 3  # The table names this many hosts that were cut off.
 _KINDS = {
     "startup": "start-up",
     "link": "tree link lost",
@@ -37,7 +39,7 @@ def disruption_tables(disruptions: Sequence[Row], names: Mapping[int, str]) -> D
 def _with_texts(row: Row, names: Mapping[int, str]) -> Row:
     return row | {
         "title": sequence_text.title(row, names),
-        "cut_off": sequence_text.cut_off(row, names),
+        "cut_off_names": list_hosts(row["cut_off"], names) if 0 < len(row["cut_off"]) <= MAX_NAMED else "",
         "messages": sequence_text.traffic(row, "messages"),
         "bytes": sequence_text.traffic(row, "bytes"),
     }

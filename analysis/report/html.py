@@ -87,7 +87,7 @@ def render(result: RunResult) -> str:
         publishers=_delivery_rows(result, churn, "sources", "source", run.hosts),
         flows=_flow_cells(result),
         playback=playback_data(result),
-        moves=[] if result.moves is None else roaming.by_speed(within(result.moves, run.window, "at")),
+        moves=[] if result.moves is None else roaming.by_speed(result.moves),
         reassociations=access_points.changes(result.ingest.tables["host_association"], result.moves, result.tables),
         max_rows=MAX_ROWS,
         episodes=result.episodes,

@@ -1,7 +1,8 @@
 """The data for the report's map and timeline (templates/map.js): movement, links, leaders and the background.
 
-Times are integers in 0.01 s, and coordinates in 0.1 m. The page draws any moment from intervals and waypoints, so
-nothing is sampled. A layer that would make the page too large is omitted, with a note.
+Times are in 0.01 s, and coordinates in 0.1 m. Intervals are as exact as the rows of a sequence diagram. The page draws
+any moment from intervals and waypoints, so nothing is sampled. A layer that would make the page too large is omitted,
+with a note.
 """
 
 import math
@@ -19,7 +20,7 @@ from roamcast.analysis.network.intervals import build_intervals, iter_rows
 from roamcast.analysis.network.modes import suspensions
 from roamcast.analysis.network.roaming import attachments
 from roamcast.analysis.report.charts import axis_limit
-from roamcast.analysis.report.event_traces import trace_events
+from roamcast.analysis.report.event_traces import ticks, trace_events
 from roamcast.analysis.report.run_details import mininet_script
 from roamcast.analysis.report.sequence_diagrams import sequence_diagrams
 from roamcast.mobility.geo import Origin
@@ -54,13 +55,16 @@ def playback_data(result: RunResult) -> Playback:
     diagrams, diagram_notes = sequence_diagrams(result)
     backdrop, backdrop_notes = ({}, []) if no_map else background(run, box)
 
-    def layer(name: str, rows: pd.DataFrame, columns: list[str]) -> list[int]:
+    def layer(name: str, rows: pd.DataFrame, columns: list[str]) -> list[float]:
         """Return the rows as one flat list, sorted by start time."""
         if len(rows) > MAX_INTERVALS:
             notes.append(f"the map shows no {name}: the run had {len(rows):,}, and the limit is {MAX_INTERVALS:,}")
             return []
-        scales = [TIME_SCALE if column in ("up", "down") else 1 for column in columns]
-        return _round((rows.sort_values("up", kind="stable")[columns].to_numpy(float) * scales).ravel())
+        values = []
+        for row in iter_rows(rows.sort_values("up", kind="stable"), *columns):
+            for column, value in zip(columns, row, strict=True):
+                values.append(ticks(value) / 100 if column in ("up", "down") else int(value))
+        return values
 
     if run.world == "field" and not no_map:
         unplaced = [name for host, name in run.hosts.items() if not _appears(trajectories[host])]

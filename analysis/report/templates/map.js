@@ -71,12 +71,18 @@
     return inside;
   }
 
-  // Return the color of each fragment that has a link. The largest one counts as the tree, and the others as cut off.
+  // Return the color of each fragment that has a link. The main one is the largest of those that the selected
+  // disruption has not cut off. Between equals, the other disruptions decide.
   function fragmentColors(fragment) {
     const sizes = new Map();
     for (const f of fragment) sizes.set(f, (sizes.get(f) ?? 0) + 1);
-    const largestFirst = [...sizes].filter(([, size]) => size > 1).sort((a, b) => b[1] - a[1]);
-    return new Map(largestFirst.map(([f], rank) => [f, rank === 0 ? theme.main : theme.fragment]));
+    const cutOffBy = (marks) => new Set(marks.flatMap(player.cutOffNow).map((host) => fragment[host]));
+    const bySelection = cutOffBy(player.selection?.kind ? [player.selection] : []);
+    const byAny = cutOffBy(data.disruptions ?? []);
+    const mainFirst = [...sizes]
+      .filter(([, size]) => size > 1)
+      .sort(([a, m], [b, n]) => bySelection.has(a) - bySelection.has(b) || n - m || byAny.has(a) - byAny.has(b));
+    return new Map(mainFirst.map(([f], rank) => [f, rank === 0 ? theme.main : theme.fragment]));
   }
 
   // Return the map's height in pixels, at which it fits the first screen together with the timeline below it.
@@ -91,6 +97,7 @@
   function draw() {
     const [left, bottom, right, top] = data.box;
     const { ctx, width, height } = resetCanvas(canvas, fittingHeight());
+    canvas.closest(".stage").style.setProperty("--map-height", `${height}px`); // for the legend beside it
     const margin = 22;
     const footer = 22; // room for the scale
     const zoom = Math.min((width - 2 * margin) / (right - left), (height - 2 * margin - footer) / (top - bottom));

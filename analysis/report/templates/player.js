@@ -103,12 +103,19 @@ const player = (() => {
     return node;
   }
 
-  // Return the command that explains something. A report that was opened as a file lies in its run's folder.
+  // Return the command that explains something. A report lies in its run's folder, which `roamcast serve` names.
   function explainCommand(subject) {
-    const [, parent] = decodeURIComponent(location.href).match(/^file:\/\/(.*)\/report\.html(#.*)?$/) ?? [];
-    const folder = parent ?? data.folder;
+    const parent = decodeURIComponent(location.pathname).replace(/\/[^/]*$/, "");
+    const served = document.querySelector("meta[name=folder]")?.content;
+    const folder = location.protocol === "file:" ? parent : (served ?? data.folder);
     const quoted = /^[\w@%+=:,./-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", `'"'"'`)}'`;
     return `roamcast explain ${quoted} ${subject}`;
+  }
+
+  // Return the hosts that a disruption has cut off at the clock's time.
+  function cutOffNow({ t, cutOff }) {
+    const now = Math.round(100 * player.now);
+    return t <= now ? cutOff.filter(([, until]) => now < until).map(([host]) => host) : [];
   }
 
   const player = {
@@ -125,6 +132,7 @@ const player = (() => {
     explainCommand,
     hostName: (host) => data.names[host] ?? String(host),
     isPlaying: () => playing,
+    cutOffNow,
     resetCanvas,
     draw,
     seek,

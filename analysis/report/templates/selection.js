@@ -11,7 +11,23 @@
   let savedSpeed = null; // restored after slow playback
   let opener = null; // the control outside the card that made the selection, which gets the focus back
 
+  // Each selection has an address, such as report.html?show=disruption-3. The fragment stays free for the sections.
+  const nameOf = (item) => item.id ?? `${item.event}-${item.node}-${item.client}`;
+  function addressed() {
+    const wanted = new URLSearchParams(location.search).get("show");
+    return [...data.disruptions, ...data.losses, ...data.slow].find((item) => nameOf(item) === wanted) ?? null;
+  }
+
   player.select = (item) => {
+    const url = new URL(location.href);
+    url.search = item ? new URLSearchParams({ show: nameOf(item) }) : "";
+    url.hash = "";
+    const isStep = item && player.selection && Boolean(item.kind) === Boolean(player.selection.kind);
+    history[isStep ? "replaceState" : "pushState"](null, "", url); // Back skips the steps from one mark to the next
+    show(item);
+  };
+
+  function show(item) {
     const hadFocus = card.contains(document.activeElement);
     if (!hadFocus) opener = document.activeElement;
     player.setPlaying(false);
@@ -20,8 +36,12 @@
     if (!item) return player.draw();
     if (item.kind) window.scrollTo(0, 0); // the map is sized to fill the first screen
     if (hadFocus || !$("playback").contains(opener)) card.focus({ preventScroll: true });
-    player.seek(item.kind ? Math.ceil(item.t / 100) : item.t / 100);
-  };
+    player.seek(item.t / 100);
+  }
+
+  function followAddress() {
+    if (addressed() !== player.selection) show(addressed());
+  }
 
   function close() {
     if (savedSpeed !== null) player.setSpeed(savedSpeed);
@@ -144,7 +164,13 @@
   // The table of disruptions selects one, and links from other sections filter it.
   const rows = [...document.querySelectorAll("#disruption-list tbody tr")];
   const filter = $("disruption-kind");
-  const applyFilter = () => rows.forEach((row) => (row.hidden = Boolean(filter.value) && row.dataset.kind !== filter.value));
+  const heading = $("disruption-count")?.textContent;
+  function applyFilter() {
+    if (!filter) return;
+    for (const row of rows) row.hidden = Boolean(filter.value) && row.dataset.kind !== filter.value;
+    const shown = rows.filter((row) => !row.hidden).length;
+    $("disruption-count").textContent = filter.value ? `${formatCount(shown)} of ${heading.toLowerCase()}` : heading;
+  }
   for (const row of rows)
     row.addEventListener("click", () => {
       row.querySelector("button").focus({ preventScroll: true });
@@ -162,5 +188,7 @@
   document.addEventListener("keydown", (e) => {
     if (e.key === "Escape" && player.selection) close();
   });
+  window.addEventListener("popstate", followAddress);
+  window.addEventListener("DOMContentLoaded", followAddress); // by then, all views exist
   updateCard();
 })();

@@ -3,8 +3,9 @@
 "use strict";
 (() => {
   const { data, $, element, hostName: name } = player;
-  const ROW = 27; // pixels, like the next three
+  const ROW = 27; // pixels, like the next four
   const GUTTER = 72; // holds the times
+  const MIN_COLUMN = 11; // holds a name that stands upright
   const MAX_COLUMN = 210;
   const CHARACTER = 6.6; // an estimate of its mean width
   const CAPTION =
@@ -23,9 +24,11 @@
 
   // Return a diagram's heading, which stays visible, and its body.
   function drawDiagram({ hosts, principals, steps }, room) {
-    const narrowest = 16 + CHARACTER * Math.max(2, ...hosts.map((host) => name(host).length));
-    const column = Math.max(narrowest, Math.min(MAX_COLUMN, (room - GUTTER) / hosts.length));
-    const width = Math.max(room, GUTTER + column * hosts.length);
+    const column = Math.max(MIN_COLUMN, Math.min(MAX_COLUMN, (room - GUTTER) / hosts.length));
+    const width = Math.max(room, Math.floor(GUTTER + column * hosts.length));
+    const longestName = CHARACTER * Math.max(...hosts.map((host) => name(host).length));
+    const areUpright = longestName + 6 > column;
+    const headHeight = areUpright ? longestName + 14 : 26;
     const height = ROW * steps.length + 10;
     const x = (host) => GUTTER + column * (hosts.indexOf(host) + 0.5);
     const halfWidth = (text) => (CHARACTER * text.length) / 2 + 6;
@@ -42,11 +45,12 @@
       const tip = (host, gap) => x(host) - Math.sign(x(host) - from) * gap;
       const line = (host, gap) => `M${from} ${y + 3}H${tip(host, gap)}`;
       const head = (host) => `M${x(host)} ${y + 3}L${tip(host, 9)} ${y - 1}v8z`;
-      const cross = (host) => `M${tip(host, 14) - 4} ${y - 1}l8 8m0 -8l-8 8`;
+      const short = Math.min(14, 0.3 * column); // of a lifeline, for a message that was not received
+      const cross = (host) => `M${tip(host, short) - 4} ${y - 1}l8 8m0 -8l-8 8`;
       const ends = [...received, ...missed].map(x);
       const nearest = ends.reduce((a, b) => (Math.abs(b - from) < Math.abs(a - from) ? b : a), ends[0] ?? from);
       return [
-        ...missed.map((host) => svg("path", { class: "missed", d: line(host, 14) + cross(host) })),
+        ...missed.map((host) => svg("path", { class: "missed", d: line(host, short) + cross(host) })),
         ...received.map((host) => svg("path", { d: line(host, 2) + head(host) })),
         svg("circle", { cx: from, cy: y + 3, r: 2.5 }),
         svg("text", { x: inside((from + nearest) / 2, text), y: y - 4 }, text),
@@ -73,11 +77,14 @@
       return row;
     });
     const lifelines = hosts.map((host) => svg("path", { class: "lifeline", d: `M${x(host)} 0V${height}` }));
-    const names = hosts.map((host, index) =>
-      svg("text", { class: index < principals ? "principal" : "", x: x(host), y: 17 }, name(host)),
-    );
+    const baseline = headHeight - 9;
+    const names = hosts.map((host, index) => {
+      const turn = areUpright ? { transform: `rotate(-90 ${x(host)} ${baseline})`, dy: 4, "text-anchor": "start" } : {};
+      return svg("text", { class: index < principals ? "principal" : "", x: x(host), y: baseline, ...turn }, name(host));
+    });
+    const unit = svg("text", { class: "time", x: GUTTER - 12, y: baseline }, "ms");
     return [
-      svg("svg", { class: "hosts", width, height: 26 }, svg("text", { class: "time", x: GUTTER - 12, y: 17 }, "ms"), ...names),
+      svg("svg", { class: "hosts", width, height: headHeight }, unit, ...names),
       svg("svg", { width, height, role: "group", "aria-label": "Sequence diagram" }, ...lifelines, ...rows),
     ];
   }
@@ -107,6 +114,16 @@
     if (!steps.includes(player.step) || timeOf(player.step) !== player.now) player.step = null;
     const current = player.step ?? steps.findLast((step) => timeOf(step) <= player.now);
     steps.forEach((step, index) => rows[index].classList.toggle("current", step === current));
+    if (current && !player.step) reveal(rows[steps.indexOf(current)]);
+  }
+
+  // Scroll the diagram, and not the page, until a row is in view below the names of the hosts.
+  function reveal(row) {
+    const frame = $("sequence");
+    const { top, bottom } = row.getBoundingClientRect();
+    const hiddenAbove = frame.firstChild.getBoundingClientRect().bottom - top;
+    const hiddenBelow = bottom - frame.getBoundingClientRect().top - frame.clientHeight;
+    frame.scrollTop += hiddenAbove > 0 ? -hiddenAbove : Math.max(hiddenBelow, 0);
   }
 
   // Draw the diagram into the card of the selected disruption, if it has one.

@@ -104,9 +104,9 @@
 
   // Draw the selected disruption as it stands at the clock's time: who is cut off, the lost links and the new ones.
   function drawDisruption(ctx, pixels) {
-    const { t, cutOff, links, newLinks } = player.selection;
+    const { t, links, newLinks } = player.selection;
     const now = Math.round(100 * player.now);
-    for (const [host, until] of cutOff) if (t <= now && now < until) ring(ctx, pixels[host], 14, theme.bad, [5, 4]);
+    for (const host of player.cutOffNow(player.selection)) ring(ctx, pixels[host], 14, theme.bad, [5, 4]);
     for (const [i, j, until] of links) if (t <= now && now < until) failedHop(ctx, pixels[i], pixels[j], 3.5);
     for (const [i, j, from, until] of newLinks)
       if (from <= now && now < until) stroke(ctx, [pixels[i], pixels[j]], theme.warm, 5);

@@ -1,12 +1,14 @@
 """The disruptions of a report in Chromium: their lane, their table, and each diagram beside the map."""
 
 import shlex
+from threading import Thread
 
 import pytest
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from roamcast.analysis.live.server import HOST, ReportServer
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.text import format_cost
 from roamcast.analysis.sequences.diagram import Arrow
@@ -141,18 +143,20 @@ def test_the_map_draws_the_lost_link_and_the_new_one_only_in_their_time(browser,
 
 def test_the_table_starts_with_the_costliest_and_sorts_by_any_column(browser, show):
     rows = show("crashes").disruptions.set_index("id")
+    rows["hosts"] = rows["cut_off"].map(len)
 
     def order() -> list[str]:
         return [row[0] for row in listed(browser)]
 
     assert [int(row[7]) for row in listed(browser)] == sorted(rows["lost_pairs"], reverse=True)
     assert rows["lost_pairs"].nunique() > 2
-    for heading, column in (("duration", "seconds"), ("at (s)", "broke")):
+    for heading, column in (("duration", "seconds"), ("hosts cut off", "hosts"), ("at (s)", "broke")):
         for ascending in (False, True):
             click(browser, browser.find_element(By.XPATH, f"//*[@id='disruption-list']//button[text()='{heading}']"))
             assert list(rows.loc[order(), column]) == sorted(rows[column], reverse=not ascending)
     click(browser, find(browser, "a[data-kind=host]"))
     assert order() == list(rows.index[rows["kind"] == "host"])
+    assert find(browser, "#disruption-count").text == "3 of all 4 in the run"
 
 
 def test_a_loss_leads_to_its_disruption_and_the_first_screen_to_the_costliest(browser, show):
@@ -197,6 +201,79 @@ def test_the_map_counts_the_partitions_of_the_chart_while_a_client_is_away(brows
 def test_a_hint_has_the_folder_of_the_run(browser, show):
     folder = show("link_break").run.path
     assert shlex.split(find(browser, "[data-explain]").text) == ["roamcast", "explain", str(folder), "disruptions"]
+
+
+def test_a_served_report_has_the_folder_of_the_run_too(browser, show):
+    folder = show("link_break").run.path
+    with ReportServer(folder.parent, 0) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        browser.get(f"http://{HOST}:{server.port}/{folder.name}/report.html?show=disruption-1")
+        server.shutdown()
+    assert shlex.split(find(browser, "[data-explain]").text)[2] == str(folder)
+    assert selected(browser) == "disruption-1"
+
+
+def test_the_map_has_the_links_of_each_rows_own_moment(browser, show):
+    result = show("link_break")
+    _, diagram = diagrams_of(result)
+    click(browser, find(browser, "tr[data-id=disruption-1]"))
+    counts = browser.execute_script("""
+        return [...document.querySelectorAll("#sequence g")].map((row) => {
+            row.dispatchEvent(new Event("click"));
+            return Number(player.$("count-fragments").textContent);
+        });""")
+    links = result.tree_links.round(4)
+    times = [round(step.t, 4) for step in diagram.steps]
+    assert counts == [5 - ((links["up"] <= t) & (t < links["down"])).sum() for t in times]
+    joined = diagram.disruption["joined"]
+    assert any(joined - 0.005 < t < joined and count == 2 for t, count in zip(times, counts))
+
+
+def test_the_fragment_that_is_painted_as_cut_off_has_the_hosts_of_the_table(browser, show):
+    row = show("split_and_merge").disruptions.query("outcome == 'merge'").iloc[0]
+    script = """
+        const ctx = player.$("map").getContext("2d");
+        const colors = [];
+        ctx.fill = () => colors.push(ctx.fillStyle);
+        player.seek(1400);
+        return colors.slice(-4).flatMap((color, host) => (color === player.theme.fragment ? [host] : []));"""
+    assert browser.execute_script(script) == row.cut_off
+    click(browser, find(browser, f"tr[data-id={row.id}]"))
+    assert browser.execute_script(script) == row.cut_off
+    browser.execute_script("for (const entry of player.selection.cutOff) entry[0] = 3 - entry[0]")
+    assert browser.execute_script(script) == sorted(3 - host for host in row.cut_off)
+
+
+def test_a_diagram_of_many_hosts_fits_its_panel_and_follows_the_clock_beside_the_legend(browser, show):
+    show("crowd")
+    click(browser, find(browser, "tr[data-id=disruption-0]"))
+    frame = find(browser, "#sequence")
+    assert len(frame.find_elements(By.CSS_SELECTOR, ".hosts text")) > 20
+    assert frame.get_property("scrollWidth") == frame.get_property("clientWidth")
+    assert is_in_view(browser, ".legend ul")
+    for index in (-1, 3):
+        browser.execute_script(
+            "player.seek((player.selection.t + player.selection.diagram.steps.at(arguments[0])[0]) / 100)", index
+        )
+        assert is_in_view(browser, "#sequence .current")
+    assert browser.execute_script("return window.scrollY") == 0
+
+
+def test_a_selection_survives_a_reload_and_back_undoes_it(browser, show):
+    show("crashes")
+    find(browser, "#next-loss").click()
+    find(browser, "#next-loss").click()
+    card = find(browser, "#selection").text
+    browser.refresh()
+    assert find(browser, "#selection").text == card
+    find(browser, "#selection dd .link").click()
+    cause = selected(browser)
+    assert browser.current_url.endswith(f"report.html?show={cause}")
+    browser.back()
+    assert find(browser, "#selection").text == card
+    browser.back()
+    assert browser.current_url.endswith("report.html")
+    assert browser.execute_script("return player.selection") is None
 
 
 def test_the_player_follows_the_controls_that_the_browser_restores(browser, show):

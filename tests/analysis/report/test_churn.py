@@ -63,6 +63,12 @@ def test_each_ratio_has_that_over_all_subscribers_beside_it(result, page, pairs)
     assert (entry.ratio, entry.ratio_all) == (pairs.query("not node_down")["in_time"].mean(), pairs["in_time"].mean())
 
 
+def test_the_ratio_to_the_bound_over_all_subscribers_names_that_bound(page, pairs):
+    bound, ratio = re.search(r"Over all subscribers it is (.*?)\s%, and the ratio to that (.*?)\s%", page).groups()
+    assert float(bound) == pytest.approx(100 * pairs["earliest"].notna().mean(), abs=0.05)
+    assert float(bound) * float(ratio) == pytest.approx(1e4 * pairs["in_time"].mean(), rel=0.002)
+
+
 def test_the_timeline_has_the_losses_of_hosts_that_were_down(result, pairs):
     data, _ = trace_events(result)
     lost = len(pairs.query("node_down and not in_time"))
@@ -92,11 +98,12 @@ def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
 
 
 def test_a_host_that_starts_late_is_down_until_then(tmp_path):
-    faults = [{"at": 9, "action": "start", "host": 1}, {"at": 12, "action": "crash", "host": 1}]
+    changes = [(2, "start", 2), (9, "start", 1), (12, "crash", 1)]  # Host 2 is still a part of the start-up.
+    faults = [{"at": at, "action": action, "host": host} for at, action, host in changes]
     run = {"duration": 14, "warm_up": 7, "grace": 1, "deadline": 1}
     churn = find_churn(analyse_run(simulate(tmp_path, {}, [[0, 0], [50, 0], [0, 50]], run=run, faults=faults)))
-    assert churn.down.values.tolist() == [[1, 0, 9], [1, 12, 14]]
-    assert [(row["node"], row["times"], row["seconds"]) for row in churn.by_host()] == [(1, 1, 11)]
+    assert churn.down.values.tolist() == [[1, 0, 9], [2, 0, 2], [1, 12, 14]]
+    assert [(row["node"], row["times"], row["seconds"]) for row in churn.by_host()] == [(1, 1, 11), (2, 0, 2)]
 
 
 def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):

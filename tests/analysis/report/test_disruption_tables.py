@@ -43,10 +43,13 @@ def test_the_messages_are_known_only_with_captures(tmp_path):
 def test_the_section_on_roaming_has_a_handoff_that_ends_after_the_window(tmp_path):
     result = analyse_run(handoff(tmp_path, run={"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.2]}))
     delayed = result.disruptions["delayed_pairs"].sum()
-    text = html.render(result).partition('id="absences"')[2].partition("</p>")[0]
+    page = html.render(result)
+    text = page.partition('id="absences"')[2].partition("</p>")[0]
     assert (result.numbers["roam_moves"], delayed) == (0, 1)
     assert "0 lost and 1 delayed pairs" in text
     assert "Handoffs ended 1 of these times, and returns to the same broker 0" in text
+    assert "with 0 of these handoffs" in text
+    assert [row[1] for row in cells(page.partition("Moves to another broker")[2], "")] == ["1"]
 
 
 def test_the_totals_have_the_median_and_the_largest_of_each_kind_and_purpose():

@@ -83,6 +83,12 @@ def split_and_merge(folder: Path) -> Path:
     return simulate(folder, {}, [*CHAIN, [300, 0]], _PUBLISH, run=_RUN | {"duration": 22}, faults=faults)
 
 
+def crowd(folder: Path) -> Path:
+    """Twenty-five hosts with long names are all in range, so that each is in the diagram of the start-up."""
+    hosts = {"names": [f"visitor-{k}" for k in range(25)]}
+    return simulate(folder, {}, [[4 * k, 0] for k in range(25)], hosts=hosts)
+
+
 def client_return(folder: Path) -> Path:
     """The client of `handoff` can reach only broker 0, and not even that from BREAK to 12 s."""
     faults = [{"at": at, "action": "cut", "link": [broker, 3]} for at, broker in ((0, 1), (0, 2), (BREAK, 0))]
