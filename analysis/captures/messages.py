@@ -26,11 +26,16 @@ class Message(NamedTuple):
     sender: int
     recipients: tuple[int, ...] | None  # None: all hosts in range
     received: tuple[int, ...]  # the recipients whose captures hold the datagram
-    type: str
+    type: str  # for a part's own message its purpose, such as "repair", if it has one
     fields: dict[str, Any]  # as in node/schema/messages.toml
     first_sent: float  # s; earlier than `t` if this is a retransmission
     size: int = 0  # bytes, with envelopes and fragments; as in `traffic` records, the first message has the header
     event: str | None = None  # the id of the event that the message carries
+
+    @property
+    def is_own(self) -> bool:
+        """Whether a part has defined it. Its fields then are `kind` and `data`."""
+        return self.type.islower()
 
 
 class _Number(NamedTuple):
@@ -98,7 +103,7 @@ class Unwrapper:
 
     def types(self, payload: bytes) -> list[str]:
         """Return the types of a datagram's messages."""
-        return [self._specs[self._innermost(value)[0]].name for value in self._decode(payload)]
+        return [self._content(value)[0] for value in self._decode(payload)]
 
     def unwrap(self, sent: Sent) -> Iterator[Message]:
         """Yield the messages of a datagram. Each sender's datagrams must come in order of time."""
@@ -114,7 +119,7 @@ class Unwrapper:
             is_repeated = any(number in self._first_sent for number in numbers)
             first_sent = min((self._first_sent.setdefault(number, t) for number in numbers), default=t)
 
-            name, fields = self._named(self._innermost(value))
+            name, fields = self._content(value)
             if name in _FRAGMENTS and numbers:
                 stream = sent.sender, numbers[0].recipient, fields.get("number")
                 self._fragment_bytes[stream] += size
@@ -140,10 +145,13 @@ class Unwrapper:
         except cbor2.CBORDecodeError:
             return []
 
-    def _innermost(self, message: list[Any]) -> list[Any]:
+    def _content(self, message: list[Any]) -> tuple[str, dict[str, Any]]:
+        """Return the `Message.type` and the fields of what the envelopes hold."""
         while "message" in (names := self._fields[message[0]]):
             message = message[1 + names.index("message")]
-        return message
+        name, fields = self._named(message)
+        purpose = fields["kind"].rpartition(".")[0] if name == "STRATEGY_CONTROL" else ""
+        return purpose or name, fields
 
     def _named(self, message: list[Any]) -> tuple[str, dict[str, Any]]:
         """Return a message's type, and its fields by name."""
@@ -173,7 +181,7 @@ class Unwrapper:
             with suppress(cbor2.CBORDecodeError):  # The first fragments may precede the span.
                 whole = cbor2.loads(b"".join(self._fragments.pop(stream)))
                 if self._is_message(whole):
-                    self._reassembled[number] = self._named(self._innermost(whole))
+                    self._reassembled[number] = self._content(whole)
 
     def _is_message(self, value: object) -> bool:
         match value:

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from roamcast.analysis.captures.messages import Message
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.event_traces import ticks
 from roamcast.analysis.sequences.activities import Activity
@@ -55,7 +56,7 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
         activities[replacement.disruption][replacement] = activity
     marks = []
     labels: dict[str, int] = {}
-    types: set[str] = set()
+    meanings: dict[str, str] = {}
     remaining = MAX_BYTES
     for row in rows[:MAX_MARKS]:
         facts = sequence_text.facts(row, losses[row["id"]], run.hosts)
@@ -67,13 +68,13 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
         remaining -= len(json.dumps(encoded, separators=(",", ":")))
         if remaining >= 0:
             marks[-1]["diagram"] = encoded
-            types.update(step.messages[0].type for step in diagram.steps if isinstance(step, Arrow))
+            arrows = (step for step in diagram.steps if isinstance(step, Arrow))
+            meanings |= {arrow.label.split()[0]: _meaning(arrow.messages[0]) for arrow in arrows}
     notes = []
     if (drawn := sum("diagram" in mark for mark in marks)) < len(rows):
         notes.append(
             f"of {len(rows):,} disruptions, the {len(marks):,} costliest are marked, and {drawn:,} have a diagram"
         )
-    meanings = {name: message_meaning(name) for name in sorted(types)}
     return {"disruptions": marks, "disruptionCount": len(rows), "labels": list(labels), "meanings": meanings}, notes
 
 
@@ -81,6 +82,12 @@ def message_meaning(name: str) -> str:
     """Return the description of a message type, as in docs/reference/messages.md, or "" for an unknown type."""
     message = messages().get(schema_type(name))
     return message.doc.replace("`", "") if message else ""
+
+
+def _meaning(message: Message) -> str:
+    if message.is_own:
+        return f"A part's own message, with the purpose {message.type}."
+    return message_meaning(message.type)
 
 
 def _encode_mark(history: History, row: Row) -> dict[str, Any]:

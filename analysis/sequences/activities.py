@@ -4,6 +4,8 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+import cbor2
+
 from roamcast.analysis.captures.messages import Message, read_messages
 from roamcast.analysis.sequences import attribution
 from roamcast.analysis.sequences.notes import Note, notes_of
@@ -34,6 +36,7 @@ def find_activities(history: History, replacements: Sequence[Replacement]) -> Ac
     if captured is None:
         return {one: Activity(notes[one], None) for one in replacements}
 
+    captured = [_with_own_fields(history, message) if message.is_own else message for message in captured]
     times = [message.t for message in captured]
     activities = {}
     for one, (start, end) in spans.items():
@@ -43,9 +46,17 @@ def find_activities(history: History, replacements: Sequence[Replacement]) -> Ac
     return activities
 
 
+def _with_own_fields(history: History, message: Message) -> Message:
+    """Give a part's own message its class as `kind`, and its fields by name as `data`."""
+    kind = message.fields["kind"]
+    declared = [row["fields"] for row in history.rows("part_declared", "name", kind)]
+    values = cbor2.loads(message.fields["data"])
+    names = declared[0] if declared else range(len(values))
+    return message._replace(fields={"kind": kind.rpartition(".")[2], "data": dict(zip(names, values, strict=False))})
+
+
 def _span(history: History, replacement: Replacement, notes: Sequence[Note]) -> tuple[float, float]:
-    """Return the times (s) between which the replacement's messages were sent. `notes` are in order of time."""
-    end = replacement.end
-    if notes:
-        end = max(end, notes[-1].t)
-    return replacement.since, end + AFTERMATH * history.time_scale
+    """Return the times (s) between which the replacement's messages were sent."""
+    start = min([replacement.since, *(note.t for note in notes)])  # A part's phase may begin earlier.
+    end = max([replacement.end, *(note.t for note in notes)])
+    return start, end + AFTERMATH * history.time_scale

@@ -2,7 +2,7 @@
 
 Most of them name the lost link, a request or the client. Routing updates and backfill name no cause, so they count if
 they promptly follow a record or a message that belongs to it. The updates of simultaneous changes at one host may
-therefore appear in both diagrams.
+therefore appear in both diagrams. A part's own message has its purpose as its type, and is selected by time alone.
 """
 
 import math
@@ -23,10 +23,10 @@ CLOCK_TOLERANCE = 0.005
 _UPDATE_KINDS = {
     **dict.fromkeys(("SUB", "SUB_FLUSH", "ADV", "WANT"), ADD),
     **dict.fromkeys(("UNSUB", "UNADV"), REMOVE),
-    **dict.fromkeys(("SNAPSHOT", "REC"), ANY_UPDATE),
+    **dict.fromkeys(("SNAPSHOT", "REC", "reconcile"), ANY_UPDATE),
 }
 _ROUTING_UPDATES = _UPDATE_KINDS.keys() - {"WANT"}
-_BACKFILL = {"BACKFILL_OFFER", "EVENT_REQUEST", "LATE"}
+_BACKFILL = {"BACKFILL_OFFER", "EVENT_REQUEST", "LATE", "recovery"}
 _LINK_TESTS = {"PROBE", "LEAVE", "RESET"}
 _REQUESTS = {"RREQ", "JOIN", "ACTIVATE", "ADOPT_REQUEST"}
 _REPLIES = {"RREP", "GRANT", "REFUSE", "ADOPT_REPLY"}
@@ -39,8 +39,9 @@ _SOLICITATION = {"SOLICIT", "AVAILABLE"}
 _ATTACHMENT = {"ATTACH", "ATTACHED", "WANT", "DENIED", "MOVE_IN", "READY", "SETTLED"}
 _TRANSFER = {"STOP", "HANDED", "FETCH"}
 _CLIENT_EVENTS = {"HAND_OUT", "PUBLISH"}
-_TREE_TYPES = _ROUTING_UPDATES | _BACKFILL | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION
-_CLIENT_TYPES = _ROUTING_UPDATES | _BACKFILL | _DEPARTURE | _SOLICITATION | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS
+_CONSEQUENCES = _ROUTING_UPDATES | _BACKFILL
+_TREE_TYPES = _CONSEQUENCES | _LINK_TESTS | _REQUESTS | _REPLIES | _RECONCILIATION | {"repair"}
+_CLIENT_TYPES = _CONSEQUENCES | _DEPARTURE | _SOLICITATION | _ATTACHMENT | _TRANSFER | _CLIENT_EVENTS | {"handoff"}
 
 
 def types_of(replacement: Replacement) -> set[str]:
@@ -69,11 +70,13 @@ def attribute(
     selected = []
     originals = set()
     for message in messages:
-        if message.type not in types:
+        if message.type not in types or (message.t < replacement.since and not message.is_own):
             continue
         original = message.sender, message.type, message.first_sent
         if message.first_sent < message.t:
             belongs = original in originals
+        elif message.type in ("repair", "handoff"):
+            belongs = _concerns(message, replacement, consequences)
         else:
             belongs = own.names(message) or consequences.include(message)
         if belongs:
@@ -81,6 +84,15 @@ def attribute(
             consequences.add(message)
             selected.append(message)
     return selected
+
+
+def _concerns(own: Message, replacement: Replacement, consequences: _Consequences) -> bool:
+    """Return whether the host sent or was sent a part's message, or a message of its search or move prompted it."""
+    if own.t > replacement.end + CLOCK_TOLERANCE:
+        return False
+    if replacement.host in (own.sender, *(own.recipients or ())):
+        return True
+    return own.t >= replacement.noticed and consequences.follows_reception(own)
 
 
 class _Repair:
@@ -157,6 +169,7 @@ class _Consequences:
         self._causes: defaultdict[tuple[int, str], list[float]] = defaultdict(list)  # by host and kind of update
         self._link_activity: dict[frozenset[int], float] = {}  # the time of each link's last SUB, offer or request
         self._backfilled: dict[tuple[int, str | None], float] = {}  # the time of each arrival, by host and event
+        self._receptions: dict[int, float] = {}  # the time of each host's last message
         for note in notes:
             self._add_cause(note.host, note.t, note.causes)
 
@@ -166,6 +179,9 @@ class _Consequences:
                 return False
             return self._follows_cause(message)
         return message.type in _BACKFILL and self._continues_backfill(message)
+
+    def follows_reception(self, message: Message) -> bool:
+        return message.t - self._receptions.get(message.sender, -math.inf) <= self._reaction_time
 
     def _follows_cause(self, update: Message) -> bool:
         for kind in _UPDATE_KINDS[update.type]:
@@ -186,8 +202,9 @@ class _Consequences:
     def add(self, message: Message) -> None:
         """Note the effects of a message that belongs to the replacement."""
         for host in message.received:
+            self._receptions[host] = message.t
             self._add_cause(host, message.t, _UPDATE_KINDS.get(message.type, ()))
-            if message.type in ("SUB", "SUB_FLUSH", "REC", "BACKFILL_OFFER", "EVENT_REQUEST"):
+            if message.type in ("SUB", "SUB_FLUSH", "REC", "BACKFILL_OFFER", "EVENT_REQUEST", "reconcile", "recovery"):
                 self._link_activity[frozenset((message.sender, host))] = message.t
             elif message.type == "LATE":
                 self._backfilled[host, message.event] = message.t

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from roamcast.analysis.captures.messages import Message
 from roamcast.analysis.sequences.activities import Activities
-from roamcast.analysis.sequences.notes import Note, counted
+from roamcast.analysis.sequences.notes import Note, counted, format_fields, part_notes
 from roamcast.analysis.sequences.replacements import History, Replacement, Row
 
 # Messages of these types often alternate on a few links, so each link's share becomes one arrow.
@@ -42,8 +42,11 @@ class Arrow(NamedTuple):
     def label(self) -> str:
         """The type, the number of messages and their content, such as "SUB ×2 (5 filters)"."""
         first = self.messages[0]
-        text = first.type if len(self.messages) == 1 else f"{first.type} ×{len(self.messages)}"
+        name = first.fields["kind"] if first.is_own else first.type
+        text = name if len(self.messages) == 1 else f"{name} ×{len(self.messages)}"
         details = ["broadcast"] if self.is_broadcast else []
+        if first.is_own:
+            details += filter(None, [f"for {first.type}", format_fields(first.fields["data"])])
         for field, noun in (("filters", "filter"), ("events", "event")):
             if isinstance(first.fields.get(field), list):
                 details.append(counted(sum(len(message.fields[field]) for message in self.messages), noun))
@@ -79,6 +82,9 @@ class Diagram(NamedTuple):
 def build_diagram(history: History, disruption: Row, activities: Activities) -> Diagram:
     """Return the diagram of a row of `disruptions`, given the activities of its replacements. Raises OSError."""
     notes = _distinct_notes(activities)
+    if not activities and disruption["host"] is not None:  # A strategy without a tree may have marked phases.
+        end = disruption["broke"] + disruption["seconds"]
+        notes += part_notes(history, disruption["host"], disruption["broke"], end)
     times = {round(note.t, 6) for note in notes}
     milestones = [note for note in _milestones(history, disruption) if round(note.t, 6) not in times]
     is_captured = disruption["control_messages"] is not None
@@ -163,7 +169,7 @@ def _merge(items: Sequence[Note | Message]) -> list[Note | Arrow]:
             steps.append(item)
             extendable = {}
             continue
-        key = item.type, item.sender, item.recipients, item.received
+        key = item.type, item.sender, item.recipients, item.received, item.is_own and repr(item.fields)
         if key not in extendable:
             continues_bulk = item.type in _BULK and previous_type in _BULK
             if not continues_bulk:

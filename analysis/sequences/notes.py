@@ -1,10 +1,14 @@
 """What the hosts recorded while a link was replaced, as the notes of a diagram."""
 
-from collections.abc import Iterator
-from typing import NamedTuple
+import json
+import math
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
 
 from roamcast.analysis.sequences.replacements import History, Replacement
 
+MAX_VALUES = 60  # A diagram shows this many characters of the fields of a part's message or record.
 # The kinds of routing updates that a host may send after a note or a message.
 ADD = ("add",)
 REMOVE = ("remove",)
@@ -39,7 +43,33 @@ class Note(NamedTuple):
 def notes_of(history: History, replacement: Replacement) -> list[Note]:
     """Return the notes in order of time. Raises OSError."""
     recorded = _handoff_notes if replacement.is_client else _repair_notes
-    return sorted([*_loss_notes(history, replacement), *recorded(history, replacement)], key=lambda note: note.t)
+    notes = [*_loss_notes(history, replacement), *recorded(history, replacement)]
+    notes += part_notes(history, replacement.host, replacement.since, replacement.end)
+    return sorted(notes, key=lambda note: note.t)
+
+
+def part_notes(history: History, host: int, start: float, end: float) -> Iterator[Note]:
+    """Yield the parts' own phases of or about a host that overlap these times (s), and its records since then."""
+    phases = history.between("part_phase", "device", host, start, math.inf)
+    phases += [one for one in history.between("part_phase", "node", host, start, math.inf) if one["device"] is None]
+    for phase in phases:
+        began = round(phase["t"] - phase["seconds"], 6)
+        if began > end:
+            continue
+        start = min(start, began)
+        outcome = f" ({_words(phase['outcome'])})" if phase["outcome"] else ""
+        yield Note(began, phase["node"], f"begins the phase {phase['name']}")
+        yield Note(phase["t"], phase["node"], f"ends the phase {phase['name']}{outcome}")
+    for record in history.between("part_record", "node", host, start, end):
+        with suppress(ValueError):  # a damaged line
+            yield Note(record["t"], host, f"records {record['name']} ({format_fields(json.loads(record['data']))})")
+
+
+def format_fields(fields: Mapping[str, Any]) -> str:
+    """Return a text of at most MAX_VALUES characters, such as "broker=3, gain=4.25"."""
+    rounded = {name: round(value, 3) if isinstance(value, float) else value for name, value in fields.items()}
+    text = ", ".join(f"{name}={value!r}" for name, value in rounded.items())
+    return text if len(text) <= MAX_VALUES else f"{text[: MAX_VALUES - 1]}…"
 
 
 def counted(count: int, noun: str) -> str:

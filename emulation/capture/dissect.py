@@ -5,6 +5,7 @@ Importing this module binds the layer `Roamcast` to its UDP port, so that `rdpca
 the datagrams of earlier releases.
 """
 
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from io import BytesIO
@@ -52,6 +53,10 @@ _DEFAULTS = {
     "filter": (),
     "message": None,
 }
+
+
+type Declared = Mapping[str, Sequence[str]]  # the names of the fields of the parts' own messages, by their `kind`
+_NOTHING: Declared = {}
 
 
 def _decode_item(data: bytes) -> tuple[Any, bytes]:
@@ -231,8 +236,8 @@ class Roamcast(Packet):
         """The class for another version inherits this hook, and has been chosen already."""
         return cls if _pkt is None or cls is not Roamcast else _datagram_class(_pkt)
 
-    def mysummary(self) -> str:
-        names = ", ".join(map(_nested_name, self.messages))
+    def mysummary(self, declared: Declared = _NOTHING) -> str:
+        names = ", ".join(_nested_name(message, declared) for message in self.messages)
         return f"Roamcast {self.sender}.{self.epoch} #{self.counter} {names}"
 
 
@@ -242,7 +247,7 @@ class RoamcastEncrypted(Packet):
     name = "Roamcast (encrypted)"
     fields_desc = [_header_field(name, form) for name, form, _ in _HEADER.fields]
 
-    def mysummary(self) -> str:
+    def mysummary(self, declared: Declared = _NOTHING) -> str:
         return f"Roamcast {self.sender}.{self.epoch} #{self.counter} ENCRYPTED"
 
 
@@ -271,19 +276,27 @@ def _layer(*wires: Wire) -> type[Packet]:
     return type("Roamcast", (Roamcast,), {"name": "Roamcast", "__module__": __name__, "fields_desc": fields})
 
 
-def _nested_name(message: Packet) -> str:
+def _nested_name(message: Packet, declared: Declared) -> str:
     """Return a message's name with that of the message it encapsulates, as in DATA(EVENT).
 
-    A strategy's own message also shows its class and values, and an event its id and the strategy's header.
+    A part's own message also shows its class and values, and an event its id and the strategy's header.
     """
     inner = getattr(message, "message", None)
     name = str(message.name)
     if name == "STRATEGY_CONTROL":
-        return f"{name}:{message.kind}{message.sprintf('%data%')}"
+        return f"{name}:{message.kind}{_own_fields(message, declared.get(message.kind))}"
     if name == "STRATEGY_EVENT" and (event := message.event).name == "EVENT":
         header = f" {message.sprintf('%header%')}" if message.header else ""
         return f"{name}({event.source}.{event.epoch}.{event.sequence}{header})"
-    return f"{name}({_nested_name(inner)})" if isinstance(inner, Message) else name
+    return f"{name}({_nested_name(inner, declared)})" if isinstance(inner, Message) else name
+
+
+def _own_fields(message: Packet, names: Sequence[str] | None) -> str:
+    """Return the values of a part's own message, with their names if it has the declared number of them."""
+    with suppress(canonical.NotCbor, canonical.NotCanonical, TypeError, ValueError):
+        fields = zip(names or (), canonical.loads(message.data, 2 * _HEADER.max_depth), strict=True)
+        return one_line(f"({', '.join(f'{name}={value!r}' for name, value in fields)})")
+    return str(message.sprintf("%data%"))
 
 
 bind_layers(UDP, Roamcast, dport=_HEADER.port)
@@ -299,13 +312,13 @@ def summary(link: int, data: bytes) -> str:
     return str(frame.summary())
 
 
-def datagram_summary(payload: bytes, wire: Wire | None = None) -> str | None:
+def datagram_summary(payload: bytes, wire: Wire | None = None, declared: Declared = _NOTHING) -> str | None:
     """Return a one-line summary of a UDP payload, or None unless it is a Roamcast datagram. `wire` is its run's."""
     try:
         packet = _datagram_class(payload, wire)(payload)
     except Exception:  # as in `summary`
         return None
-    return packet.mysummary() if isinstance(packet, Roamcast | RoamcastEncrypted) else None
+    return packet.mysummary(declared) if isinstance(packet, Roamcast | RoamcastEncrypted) else None
 
 
 # ---- Wireshark -----------------------------------------------------------------------------------------

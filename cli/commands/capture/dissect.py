@@ -1,7 +1,9 @@
 """`roamcast capture dissect`: print a capture with one line per frame, or write the Wireshark dissector."""
 
 import argparse
+import json
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,9 +14,11 @@ from roamcast.cli.keys import add_keys_argument, load_secrets
 if TYPE_CHECKING:
     from roamcast.analysis.captures.headers import Headers
     from roamcast.analysis.captures.packet import Packet
+    from roamcast.emulation.capture.dissect import Declared
     from roamcast.node.schema.description import Wire
 
 HELP = "print a capture, or write the dissector for Wireshark"
+DECLARATION_BYTES = 1 << 16  # A node declares its parts' messages within this many bytes of its first records.
 
 
 class Arguments(argparse.Namespace):
@@ -75,6 +79,7 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
     wire = wire_beside(path)
     if pcap.format_error(path):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
+    declared = _declared_fields(path.resolve().parent.parent) if wire else {}
     empty = True
     versions: set[int] = set()
     reassembler = Reassembler()
@@ -85,7 +90,7 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
             frame = decode_headers(packet.link_type, packet.length or 0, packet.data, packet.has_fcs, reassembler)
             if version := datagrams.claimed_version(frame.payload or b""):
                 versions.add(version)
-            yield _format_frame(packet, packet.link_type, frame, secrets, wire)
+            yield _format_frame(packet, packet.link_type, frame, secrets, wire, declared)
         if error.startswith(("cut:", "gzip:")):
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
@@ -102,7 +107,20 @@ def lines(path: Path, secrets: tuple[bytes, ...] = ()) -> Iterator[str]:
         Format("datagrams", datagrams.HEADER.version).refuse_newer(min(versions), path)
 
 
-def _format_frame(packet: Packet, link: int, frame: Headers, secrets: tuple[bytes, ...], wire: Wire | None) -> str:
+def _declared_fields(run: Path) -> Declared:
+    """Return the fields of the parts' own messages. All nodes count, because clients and brokers run other parts."""
+    declared: dict[str, list[str]] = {}
+    for path in run.glob("nodes/*.jsonl"):
+        with path.open("rb") as file:
+            lines = [line for line in file.readlines(DECLARATION_BYTES) if b'"part_declared"' in line]
+        with suppress(ValueError, KeyError):  # a damaged line
+            declared |= {one["name"]: one["fields"] for one in map(json.loads, lines) if one["what"] == "message"}
+    return declared
+
+
+def _format_frame(
+    packet: Packet, link: int, frame: Headers, secrets: tuple[bytes, ...], wire: Wire | None, declared: Declared
+) -> str:
     from roamcast.analysis.captures import datagrams
     from roamcast.analysis.captures.decode import extract_datagram
     from roamcast.emulation.capture import dissect
@@ -120,7 +138,7 @@ def _format_frame(packet: Packet, link: int, frame: Headers, secrets: tuple[byte
         else:
             note = " (the keys do not fit)" if secrets else " (needs --keys)"
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
-    datagram = payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(payload, wire)
+    datagram = payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(payload, wire, declared)
     summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)
     if frame.fragment and not datagram:
         summary = f"{frame.source} > {frame.destination} UDP fragment at offset {frame.fragment.offset}"

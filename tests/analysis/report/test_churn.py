@@ -65,7 +65,7 @@ def test_each_ratio_has_that_over_all_subscribers_beside_it(result, page, pairs)
 
 def test_the_ratio_to_the_bound_over_all_subscribers_names_that_bound(page, pairs):
     bound, ratio = re.search(r"Over all subscribers it is (.*?)\s%, and the ratio to that (.*?)\s%", page).groups()
-    assert float(bound) == pytest.approx(100 * pairs["earliest"].notna().mean(), abs=0.05)
+    assert float(bound) == pytest.approx(100 * pairs["bound"].notna().mean(), abs=0.05)
     assert float(bound) * float(ratio) == pytest.approx(1e4 * pairs["in_time"].mean(), rel=0.002)
 
 

@@ -223,3 +223,27 @@ def test_a_rec_may_cause_either_update_and_backfill_and_an_advertisement_only_it
         sent(9.5, 3, 4, "BACKFILL_OFFER"),
     ]
     check(history, REPAIR, own, [sent(9.2, 1, 0, "SUB"), sent(9.2, 5, 6, "UNSUB")])
+
+
+def test_a_parts_message_counts_if_it_involves_the_host_or_its_search_has_prompted_it(history):
+    own = [
+        sent(6.0, 4, 3, "repair"),  # in a phase before the break
+        sent(8.6, 4, 5, "repair"),
+        sent(8.6 + PROMPTLY, 5, 6, "repair"),
+        sent(8.9, 6, 4, "repair"),
+    ]
+    others = [
+        sent(6.1, 3, 1, "repair"),  # prompted, but before the search
+        sent(6.2, 4, 2, "PROBE", link_token=TOKEN),  # A phase does not extend the built-in messages' time.
+        sent(8.7, 1, 0, "repair"),
+        sent(8.7, 4, 3, "handoff"),
+        sent(8.7, 4, 3, "neighbors"),
+        sent(9.1, 4, 3, "repair"),
+    ]
+    check(history, REPAIR, own, others)
+
+
+def test_a_parts_updates_and_recovery_are_followed_like_the_built_in_ones(history):
+    own = [sent(9.0, 4, 3, "reconcile"), sent(9.1, 3, 1, "reconcile"), sent(9.0 + PAUSE, 3, 4, "recovery")]
+    check(history, REPAIR, own, [sent(9.1, 5, 6, "reconcile"), sent(9.2, 5, 6, "recovery")], [LINK_OPENED])
+    assert list(map(purpose, [*own, sent(9.0, 4, 3, "repair")])) == [*["reconciliation"] * 2, "backfill", "control"]

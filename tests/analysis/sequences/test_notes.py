@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, notes_of
+from roamcast.analysis.sequences.notes import ADD, ANY_UPDATE, REMOVE, notes_of, part_notes
 from tests.analysis.support.histories import HANDOFF, NEW_LINK, OLD_LINK, REPAIR, make_history, rows
 
 
@@ -98,3 +98,31 @@ def test_the_steps_of_a_path_name_their_reasons_and_a_timeout_is_noted(tmp_path)
     assert notes_of(history, HANDOFF)[-1].text == "is served, after a timeout"
     failed = REPAIR._replace(kind="search", lost=None, old_link_id="0-4.1", new_link_id=None, outcome="stopped")
     assert notes_of(history, failed) == [(9.0, 4, "stops searching", ())]
+
+
+def test_the_phases_of_parts_count_if_they_overlap_and_records_from_the_first_of_them_on(tmp_path):
+    history = make_history(
+        tmp_path,
+        part_phase=rows(
+            "t node name device outcome seconds",
+            (7.0, 5, "over", None, None, 1.0),
+            (8.5, 5, "approach", None, "better_broker", 2.0),
+            (9.5, 2, "fetching", 5, None, 0.75),
+            (9.5, 2, "fetching", 6, None, 0.75),
+            (9.5, 5, "later", None, None, 0.25),
+        ),
+        part_record=rows(
+            "t node name data",
+            (6.0, 5, "Early", "{}"),
+            (7.0, 5, "Decision", '{"gain": 3.14159, "why": "weak"}'),
+            (7.5, 5, "Damaged", "{"),
+            (8.0, 6, "Other", "{}"),
+        ),
+    )
+    assert sorted(note[:3] for note in part_notes(history, 5, 8.0, 9.0)) == [
+        (6.5, 5, "begins the phase approach"),
+        (7.0, 5, "records Decision (gain=3.142, why='weak')"),
+        (8.5, 5, "ends the phase approach (better broker)"),
+        (8.75, 2, "begins the phase fetching"),
+        (9.5, 2, "ends the phase fetching"),
+    ]

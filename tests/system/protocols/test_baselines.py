@@ -33,8 +33,8 @@ PACKETS = {
     "odmrp": {"STRATEGY_CONTROL:JoinReply": 3, "STRATEGY_EVENT": 4 * 3 + 1},
 }
 CAPTURED = {
-    "aodv": ["STRATEGY_CONTROL:RouteRequest[3, 0, 2, 3, -1, 0, 2]", "STRATEGY_EVENT(0.1.1)"],
-    "odmrp": ["STRATEGY_CONTROL:JoinReply[[[[0, 1, 1], 0]]]", "STRATEGY_EVENT(0.1.1 [True])"],
+    "aodv": ["STRATEGY_CONTROL:RouteRequest(ttl=3, hop_count=0, request_id=2, destination=3,", "STRATEGY_EVENT(0.1.1)"],
+    "odmrp": ["STRATEGY_CONTROL:JoinReply(next_hops=[[[0, 1, 1], 0]])", "STRATEGY_EVENT(0.1.1 [True])"],
 }
 
 
