@@ -30,9 +30,7 @@ MAX_RECENT_EVENTS = 16384
 log = logging.getLogger("roamcast")
 
 
-def unlocked[T](
-    lock: threading.RLock | threading.Condition, callback: Callable[[T], object] | None
-) -> Callable[[T], object] | None:
+def unlocked[T](lock: threading.RLock, callback: Callable[[T], object] | None) -> Callable[[T], object] | None:
     """Wrap a program's callback so that it runs without the client's lock, because it may block or call the client.
 
     Raises ClientError for a coroutine function, whose notices would be lost because nobody awaits it.
@@ -56,7 +54,7 @@ def unlocked[T](
     return call
 
 
-def as_attributes(attributes: object) -> dict[str, object]:
+def _as_attributes(attributes: object) -> dict[str, object]:
     """Return attributes with Python's types in place of NumPy's. Raises ClientError unless they map text to values."""
     if isinstance(attributes, str):
         raise ClientError(
@@ -81,22 +79,6 @@ def _without_numpy(value: Any) -> object:
     if kind == "f":
         return float(str(value))  # a float32 of 21.1 stays 21.1, which `item` would turn into 21.100000381
     return value.item() if kind in ("b", "i", "u", "U") else value
-
-
-def as_payload(value: object) -> bytes:
-    """Return a bytes-like payload as bytes. Raises ClientError for any other type."""
-    if not isinstance(value, (bytes, bytearray, memoryview)):
-        raise ClientError(f"payload: found {type(value).__name__}; expected bytes, so encode it first")
-    return bytes(value)
-
-
-def report_denied(denied: list[str], filter: str) -> None:
-    """Add a subscription that the broker refused to `denied`, and log a warning once."""
-    if filter not in denied:
-        denied.append(filter)
-        log.warning(
-            "subscription %s: the broker has no room for it, so its events do not arrive; use fewer filters", filter
-        )
 
 
 def open_checkpoint(catch_up: CatchUp) -> Checkpoint | None:
@@ -124,9 +106,11 @@ def publication(
     attributes: Mapping[str, object], payload: bytes, synced: bool = True, **options: object
 ) -> dict[str, object]:
     """Return a publish request, without the options that are None or False. Raises ClientError."""
-    encoded = protocol.encode_attributes(as_attributes(attributes))
+    encoded = protocol.encode_attributes(_as_attributes(attributes))
     request: dict[str, object] = {"do": "publish", "attributes": encoded}
-    if len(payload := as_payload(payload)) > protocol.MAX_PAYLOAD:
+    if not isinstance(payload, (bytes, bytearray, memoryview)):
+        raise ClientError(f"payload: found {type(payload).__name__}; expected bytes, so encode it first")
+    if len(payload := bytes(payload)) > protocol.MAX_PAYLOAD:
         raise ClientError(f"payload: found {len(payload)} bytes; expected at most {protocol.MAX_PAYLOAD}, so split it")
     if payload:
         request["payload"] = protocol.encode_bytes(payload)
@@ -316,7 +300,7 @@ class Session:
         elif "event" in line:
             self._on_event(line)
         elif "denied" in line:
-            report_denied(self.denied, str(line["denied"]))
+            self._on_denied(str(line["denied"]))
         elif "lost" in line:
             self._count_lost(line["lost"])
         return True
@@ -441,6 +425,13 @@ class Session:
         }
         flags |= {name: tuple(line[name]) for name in ("position", "area") if name in line}
         return Received(line["event"], attributes, payload, line["hops"], line["published"], **flags)
+
+    def _on_denied(self, filter: str) -> None:
+        if filter not in self.denied:
+            self.denied.append(filter)
+            log.warning(
+                "subscription %s: the broker has no room for it, so its events do not arrive; use fewer filters", filter
+            )
 
     def _count_lost(self, events: int) -> None:
         self.lost += events

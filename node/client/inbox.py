@@ -36,7 +36,7 @@ class Inbox:
         self.window = CreditWindow()
         self.withholds_credit = False
         self._checkpoint = checkpoint
-        self._on_gap = on_gap or _log_gap
+        self.on_gap = on_gap or _log_gap
         self._queue: deque[_Item] = deque()
         self._unconfirmed: deque[_Item] = deque()
         self._bytes = 0
@@ -83,7 +83,7 @@ class Inbox:
             if isinstance(content, Received):
                 return content
             if content is not None:
-                self._on_gap(content)
+                self.on_gap(content)
             if len(self._unconfirmed) == 1 and (confirm_gaps or content is None):
                 self.confirm()
         return None

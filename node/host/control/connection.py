@@ -52,7 +52,7 @@ LINGER = 1.0  # s for which a program may still read why its connection ends
 
 
 class Server(Protocol):
-    """The parts of `control.ControlServer` that its connections share."""
+    """The parts of `server.Programs` that its connections share."""
 
     broker: Broker | Device
     tick: Callable[[], object]

@@ -37,19 +37,14 @@ ACCEPT_RETRY = 0.1  # s, while the process is out of file descriptors
 MODE = 0o660  # of the socket: the node's user and group
 
 
-class ControlServer:
-    """Listens at `path`, and calls `tick` before each input of the broker. Raises DaemonError.
+class Programs:
+    """What the connections of a node share. They call `tick` before each input of the broker.
 
     Replies and events reach a program only after their records have been written to `records`.
     """
 
     def __init__(
-        self,
-        path: Path,
-        broker: Broker | Device,
-        tick: Callable[[], object],
-        records: RecordLog | None = None,
-        totals: Totals | None = None,
+        self, broker: Broker | Device, tick: Callable[[], object], records: RecordLog | None, totals: Totals | None
     ) -> None:
         self.broker = broker
         self.tick = tick
@@ -60,6 +55,34 @@ class ControlServer:
         if isinstance(broker, Device):
             broker.on_denied = self._denied
         self._totals = totals or Totals(broker.local.node)
+
+    def status(self) -> dict[str, Any]:
+        """Return the reply to a status request."""
+        status = node_status(self.broker, self._totals, 0 if self.records is None else self.records.lost)
+        return status | {"clients": [connection.status() for connection in self.connections.values()]}
+
+    def has_shared_id(self) -> bool:
+        """Return whether another running node has this node's id."""
+        now = self.broker.endpoint.env.now() * self.broker.config.time_scale
+        return self.broker.local.node in self._totals.shared_ids(now)
+
+    def _denied(self, client: str, subscription: Filter) -> None:
+        if client in self.connections:
+            self.connections[client].denied(subscription)
+
+
+class ControlServer(Programs):
+    """Listens at `path`. Raises DaemonError."""
+
+    def __init__(
+        self,
+        path: Path,
+        broker: Broker | Device,
+        tick: Callable[[], object],
+        records: RecordLog | None = None,
+        totals: Totals | None = None,
+    ) -> None:
+        super().__init__(broker, tick, records, totals)
         self._path = path
         self._last_number = 0
         try:
@@ -88,20 +111,6 @@ class ControlServer:
         self.callbacks.close()
         with self._resources, contextlib.suppress(OSError):
             self._path.unlink()
-
-    def status(self) -> dict[str, Any]:
-        """Return the reply to a status request."""
-        status = node_status(self.broker, self._totals, 0 if self.records is None else self.records.lost)
-        return status | {"clients": [connection.status() for connection in self.connections.values()]}
-
-    def has_shared_id(self) -> bool:
-        """Return whether another running node has this node's id."""
-        now = self.broker.endpoint.env.now() * self.broker.config.time_scale
-        return self.broker.local.node in self._totals.shared_ids(now)
-
-    def _denied(self, client: str, subscription: Filter) -> None:
-        if client in self.connections:
-            self.connections[client].denied(subscription)
 
     def _await_connections(self) -> None:
         self.callbacks.watch(self._socket.fileno(), READ, self._accept)

@@ -9,6 +9,7 @@ import signal
 import threading
 import time
 from contextlib import closing
+from functools import partial
 
 import pytest
 
@@ -26,7 +27,7 @@ from roamcast.node.host.keys import keyfile
 from roamcast.node.host.network.udp import SAMPLE
 from roamcast.node.layers.durable.gap import Gap
 from roamcast.node.layers.durable.subscriber import Update
-from tests.node.support.host.field_hosts import PATIENCE, as_root, own_port
+from tests.node.support.host.field_hosts import PATIENCE, as_root, own_port, until
 from tests.support.namespace import in_new_namespace
 
 
@@ -82,13 +83,13 @@ def test_unsent_events_and_failures_are_reported(caplog):
                 for _ in range(events):
                     client.publish({"a": 1})
             client.close()
-        os.close(tap)
         assert caplog.messages == ["closed with 2 events that no broker has acknowledged; wait until `unsent` is 0"]
         assert list(client) == []
-        client._failure = OSError("no more")
-        list(client)
+        with open(tap), RoamingClient(addresses.INTERFACE, id=7) as client:
+            client._call(lambda: client._env.call_later(0.1, lambda: 1 / 0))
+            list(client)
 
-    assert in_new_namespace(walk) == "ClientError: the device has failed: no more"
+    assert in_new_namespace(walk).startswith("ClientError: the device has failed: ")
 
 
 def test_the_state_file_keeps_the_identity(tmp_path):
@@ -189,7 +190,7 @@ def test_a_device_has_the_options_and_areas_of_a_local_client():
             client.set_position(5, 25)
             for options in ({"area": square}, {"radius": 7.5}, {"max_hops": 2}, {"retain": "key", "clear": True}):
                 event_id = client.publish({"n": {"m": 2}}, b"data", **options)
-                assert client.receive(0)._replace(published=0.0) == Received(
+                assert client.receive(0)._replace(published=0.0, age=0.0) == Received(
                     event_id, {"n": {"m": 2}}, b"data", 0, 0.0, position=(5, 25), **options
                 )
             client.unsubscribe("n.m exists", square)
@@ -198,6 +199,17 @@ def test_a_device_has_the_options_and_areas_of_a_local_client():
         os.close(tap)
 
     assert in_new_namespace(walk) == ""
+
+
+def test_events_wait_for_a_busy_program_although_they_exceed_the_queue_of_its_connection():
+    events = [wire.Event(4, 5, number, 10.5, 2, {"n": number}, bytes(100_000)) for number in range(50)]
+    with RoamingClient("lo", id=7, port=own_port()) as client:
+        connection = client._programs.connections[client.name]
+        for event in events:
+            assert client._call(partial(connection._deliver, event))
+            until(lambda: not connection.status()["bytes"], "nobody reads the connection")
+        assert [client.receive(PATIENCE).attributes["n"] for _ in events] == list(range(50))
+        assert client.lost == 0
 
 
 def test_a_restarted_device_keeps_its_filters_and_continues_after_its_confirmed_event(tmp_path):
@@ -226,10 +238,11 @@ def test_a_device_without_a_state_reports_each_gap_but_the_loss_of_its_own_log()
     event = wire.Event(4, 5, 6, 10.5, 2, {"n": 1}, b"hi")
     reported = []
     with RoamingClient("lo", id=7, port=own_port(), catch_up=True, on_gap=reported.append) as client:
+        send = client._programs.connections[client.name]._send_update
         for gap in gaps:
-            client._on_update(Update(gap.publisher, "cursor", gap=gap))
-        client._on_update(Update(4, "cursor", event, recovered=True, late=True, age=1000.0))
-        received = client.receive(0)
+            client._call(partial(send, Update(gap.publisher, "cursor", gap=gap)))
+        client._call(partial(send, Update(4, "cursor", event, recovered=True, late=True, age=1000.0)))
+        received = client.receive(PATIENCE)
     assert reported == gaps[1:]
     assert received._replace(age=0.0) == Received("4.5.6", {"n": 1}, b"hi", 2, 10.5, recovered=True, late=True)
     assert received.age >= 1000

@@ -9,14 +9,14 @@ import trio
 
 from roamcast.node.client import blocking
 from roamcast.node.client.asynchronous import _TaskWaiter
-from roamcast.node.client.blocking import _ThreadWaiter
+from roamcast.node.client.blocking import ThreadWaiter
 from tests.support.trio_tests import trio_test
 
 
 def test_a_thread_waiter_takes_any_number_of_wakeups_and_leaves_no_descriptor_open():
     descriptors = len(os.listdir("/dev/fd"))
     for _ in range(2):
-        waiter = _ThreadWaiter()
+        waiter = ThreadWaiter()
         os.set_blocking(waiter._pipe[1], False)
         for _ in range(70_000):  # more than a pipe holds
             waiter.wake()
@@ -29,7 +29,7 @@ def test_a_thread_waiter_takes_any_number_of_wakeups_and_leaves_no_descriptor_op
 def test_a_thread_sleeps_until_its_own_cause(monkeypatch, cause):
     """Without its cause, the sleep would last for the whole POLL_INTERVAL."""
     monkeypatch.setattr(blocking, "POLL_INTERVAL", 5.0)
-    waiter = _ThreadWaiter()
+    waiter = ThreadWaiter()
     waiter.socket, node = socket.socketpair()
     waiter.is_sending = cause == "writable"
     if cause == "wake":
