@@ -3,37 +3,24 @@
 The neighbor table is not sufficient: it reports a link seconds late, and omits brief and one-way links.
 """
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING
 
-from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.discovery.hello import SEQUENCE_MODULUS
 from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN
 from roamcast.node.core.link.discovery.neighbors import MAX_NEIGHBORS, Neighbors
 from roamcast.node.environment import Environment
+from roamcast.node.host.network.udp import Receiver, peek_header
 from roamcast.node.types import NodeId
-
-if TYPE_CHECKING:
-    from roamcast.node.host.network.udp import Receiver
 
 MAX_SILENCE = 4.5  # beacon intervals; a contact survives three lost beacons
 BEACONS_PER_RECORD = 20  # sent by a peer, which takes 10 s by default
 FIRST_RECORD_BEACONS = 5  # fewer for a contact's first record, because a walk can end at any time
-_HEADER = schema.header().layout
 
 
 def beacon_interval(config: NodeConfig) -> float:
     """Return the time between a node's beacons, in seconds of the host's clock."""
     return config.hello_interval * config.time_scale
-
-
-def peek_header(datagram: bytes) -> tuple[NodeId, int, int]:
-    """Return the node, epoch and packet counter in a datagram's header, without verifying them."""
-    node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
-    return node, epoch, counter
 
 
 class _Contact:

@@ -12,7 +12,7 @@ import trio
 from roamcast.node.core.link.endpoint import COUNTER_LIMIT
 from roamcast.node.environment import Environment
 from roamcast.node.host import print_status
-from roamcast.node.host.boot import uptime
+from roamcast.node.host.boot import boot_id, uptime
 from roamcast.node.host.control.status import Totals
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
@@ -52,7 +52,7 @@ def machine_clock() -> str | None:
     """Return an id of this monotonic clock (same boot and time namespace), or None if it is unknown."""
     offsets = Path("/proc/self/timens_offsets")
     try:
-        boot = Path("/proc/sys/kernel/random/boot_id").read_bytes()
+        boot = boot_id().encode()
         return hashlib.sha256(boot + (offsets.read_bytes() if offsets.exists() else b"")).hexdigest()[:16]
     except OSError:
         return None

@@ -13,9 +13,8 @@ from typing import NamedTuple
 import trio
 
 from roamcast.node.host import DaemonError, print_status
-from roamcast.node.host.contacts import peek_header
 from roamcast.node.host.environment import HostEnvironment
-from roamcast.node.host.network.udp import SAMPLE, Receiver
+from roamcast.node.host.network.udp import SAMPLE, Receiver, peek_header
 from roamcast.node.types import NodeId
 
 POLL_INTERVAL = 0.2  # s between checks for the schedule file

@@ -7,8 +7,7 @@ session      the record by which a restarted bridge finds its session
 gateways     several bridges to one broker: which is active, and the progress that they share
 loops        keeps messages from circling between brokers that have bridges of their own
 statistics   what Mosquitto reports about its queues
-pacing       how fast a backlog may enter the broker
-holding      the events that wait for the pace
+pacing       how fast a backlog may enter the broker, and the events that wait for that
 outbox       the queue of messages for the node
 clocks       the age of a message from another host
 ordering     the order of messages with QoS 0 across topics

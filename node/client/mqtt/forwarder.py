@@ -12,7 +12,6 @@ from roamcast.node.client.errors import CheckpointError
 from roamcast.node.client.mqtt.clocks import RemoteClocks
 from roamcast.node.client.mqtt.connection import Connection
 from roamcast.node.client.mqtt.gateways import Gateways
-from roamcast.node.client.mqtt.holding import HeldEvents
 from roamcast.node.client.mqtt.loops import LoopGuard
 from roamcast.node.client.mqtt.message import (
     BEST_EFFORT_LIFETIME,
@@ -28,7 +27,7 @@ from roamcast.node.client.mqtt.message import (
 from roamcast.node.client.mqtt.notices import Notices
 from roamcast.node.client.mqtt.ordering import ReorderBuffer, first_level
 from roamcast.node.client.mqtt.outbox import MAX_BATCH
-from roamcast.node.client.mqtt.pacing import Pacer
+from roamcast.node.client.mqtt.pacing import HeldEvents, Pacer
 from roamcast.node.client.mqtt.retained import RetainedValues
 from roamcast.node.client.mqtt.statistics import Statistics
 from roamcast.node.client.mqtt.topics import TOPIC, is_topic, overlap

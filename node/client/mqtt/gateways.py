@@ -49,17 +49,13 @@ class Gateways:
     def __init__(self, node: int, address: str) -> None:
         self._node = node
         self._members = {node: address}
-        self._is_shared = False
+        self.is_shared = False
         self._is_announced = False
         self._published: dict[int, str] = {}  # the own cursors in the broker
         self._foreign: dict[int, str] = {}  # the latest cursors that other gateways have written
         self._unapplied: dict[int, str] = {}  # those of them that the own checkpoint lacks
         self._better_since = math.inf
         self._preempted: int | None = None  # the active gateway that the next start replaces
-
-    @property
-    def is_shared(self) -> bool:
-        return self._is_shared
 
     def count_hosts(self, nodes: Set[str]) -> int:
         """Return how many of these nodes are no gateways. Those do not count, because standbys send no heartbeats."""
@@ -85,7 +81,7 @@ class Gateways:
         if message.topic.startswith(MEMBERS):
             if node != self._node:
                 self._members[node] = text
-                self._is_shared = True
+                self.is_shared = True
             return
         writer, _, cursor = text.partition(" ")
         if writer != str(self._node):
@@ -95,7 +91,7 @@ class Gateways:
 
     def must_yield(self, claims: Sequence[Claim]) -> bool:
         """Return whether a starting bridge that hears these claims should stand by."""
-        self._is_shared |= bool(claims)
+        self.is_shared |= bool(claims)
         preempted, self._preempted = self._preempted, None
         if self._unapplied and preempted is None:  # another gateway has been active since this one
             return True
@@ -123,7 +119,7 @@ class Gateways:
     def take_records(self, cursors: Mapping[int, str]) -> list[Message]:
         """Return the records that the broker lacks, given the cursors of an active bridge. A sole bridge needs none."""
         records: list[Message] = []
-        if not self._is_shared:
+        if not self.is_shared:
             return records
         if not self._is_announced:
             self._is_announced = True

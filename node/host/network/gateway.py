@@ -24,41 +24,36 @@ class GatewayTransport:
     def __init__(self, settings: Settings) -> None:
         self.keys: Callable[[], Keyring | None] = lambda: None  # returns the broker's current keys
         with ExitStack() as stack:
-            self._transports = [stack.enter_context(closing(UdpTransport(settings)))]
+            self.transports = [stack.enter_context(closing(UdpTransport(settings)))]
             for name in settings.more_interfaces:
                 transport = UdpTransport(replace(settings, interface=name), needs_address=False)
                 transport.samples_sent = False
-                self._transports.append(stack.enter_context(closing(transport)))
+                self.transports.append(stack.enter_context(closing(transport)))
             self._resources = stack.pop_all()
         self._routes: BoundedDict[NodeId, UdpTransport] = BoundedDict(MAX_ADDRESSES)
         self._first_source: BoundedDict[NodeId, tuple[UdpTransport, bytes]] = BoundedDict(MAX_ADDRESSES)
         # While a datagram is handled:
-        self._reading = self._transports[0]
+        self._reading = self.transports[0]
         self._sender: NodeId | None = None
 
     def close(self) -> None:
         self._resources.close()
 
     @property
-    def transports(self) -> list[UdpTransport]:
-        """The transport of each interface."""
-        return self._transports
-
-    @property
     def record(self) -> Callable[..., None] | None:
-        return self._transports[0].record
+        return self.transports[0].record
 
     @record.setter
     def record(self, record: Callable[..., None] | None) -> None:
-        for transport in self._transports:
+        for transport in self.transports:
             transport.record = record
 
     # ---- sending
     def source(self) -> bytes:
-        return self._transports[0].source()
+        return self.transports[0].source()
 
     def broadcast(self, datagram: bytes) -> None:
-        for transport in self._transports:
+        for transport in self.transports:
             if transport.address:
                 transport.broadcast(self._authenticate(datagram, transport, None))
 
@@ -70,13 +65,13 @@ class GatewayTransport:
 
     def _authenticate(self, datagram: bytes, transport: UdpTransport, destination: NodeId | None) -> bytes:
         """The MAC covers the source address, and the broker has computed it for the first interface."""
-        if transport is self._transports[0] or (keys := self.keys()) is None:
+        if transport is self.transports[0] or (keys := self.keys()) is None:
             return datagram
         return wire.replace_mac(datagram, wire.MacContext(keys.sending_key, transport.source(), destination))
 
     # ---- receiving
     def listen(self, env: InputClock, broker: Receiver) -> None:
-        for transport in self._transports:
+        for transport in self.transports:
             transport.listen(env, _InterfaceReceiver(self, transport, broker))
 
     def dispatch(self, via: UdpTransport, broker: Receiver, datagram: bytes, signal: int | None, source: bytes) -> bool:
@@ -97,16 +92,16 @@ class GatewayTransport:
     def describe(self) -> str:
         return " and ".join(
             transport.describe() if transport.address else f"{transport.interface} (waiting for an address)"
-            for transport in self._transports
+            for transport in self.transports
         )
 
     def warn(self) -> None:
-        for transport in self._transports:
+        for transport in self.transports:
             transport.warn()
 
     async def follow(self, tick: Callable[[], object]) -> None:
         async with trio.open_nursery() as nursery:
-            for transport in self._transports:
+            for transport in self.transports:
                 nursery.start_soon(transport.follow, tick)
 
 

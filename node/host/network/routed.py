@@ -29,7 +29,7 @@ class RoutedTransport(UdpTransport):
             self._sample(datagram)
 
     def describe(self) -> str:
-        return f"{self.interface} ({self.address}, routed unicast, UDP port {self._port})"
+        return f"{self.interface} ({self.address}, routed unicast, UDP port {self.port})"
 
     def warn(self) -> None:
         """Do nothing: broadcasts and the radio's mode do not matter."""
@@ -38,8 +38,8 @@ class RoutedTransport(UdpTransport):
         return socket.inet_aton(address) + port.to_bytes(2, "big")
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
-        return (address, port) == (self.address, self._port)  # a seed is another address of this host
+        return (address, port) == (self.address, self.port)  # a seed is another address of this host
 
     def _bind(self, sock: socket.socket) -> None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 0)  # destinations come from other brokers
-        sock.bind(("", self._port))
+        sock.bind(("", self.port))

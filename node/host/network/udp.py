@@ -56,6 +56,12 @@ def source(address: str, from_port: int, to_port: int) -> bytes:
     return _packed(address) + struct.pack("!HH", from_port, to_port)
 
 
+def peek_header(datagram: bytes) -> tuple[NodeId, int, int]:
+    """Return the node, epoch and packet counter in a datagram's header, without verifying them."""
+    node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
+    return node, epoch, counter
+
+
 def _packed(address: str) -> bytes:
     return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.partition("%")[0])
 
@@ -97,7 +103,7 @@ class UdpTransport:
         self.record: Callable[..., None] | None = None  # set on a field node
         self._family = settings.family
         self._broadcast = settings.broadcast
-        self._port = settings.port
+        self.port = settings.port
         self._sender_address = ""  # the address of the datagram being handled
         self._sender: NodeId | None = None  # its claimed sender
         self._addresses: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
@@ -115,20 +121,11 @@ class UdpTransport:
         self._connection: Connection | None = None
         self._on_link_up: Callable[[], object] | None = None
         self._preferred_address = settings.address
-        self._state = interface_state(self.interface, self._family, settings.address)
-        if needs_address or self._state is None or self._state.address:
-            self._check(self._state)
-        self._adopt(self._state)
+        self.state = interface_state(self.interface, self._family, settings.address)  # None while it does not exist
+        if needs_address or self.state is None or self.state.address:
+            self._check(self.state)
+        self._adopt(self.state)
         self._socket = self._open()
-
-    @property
-    def port(self) -> int:
-        return self._port
-
-    @property
-    def state(self) -> InterfaceState | None:
-        """The interface's latest known state, or None while it does not exist."""
-        return self._state
 
     def close(self) -> None:
         if self._listener is not None:
@@ -157,7 +154,7 @@ class UdpTransport:
         # After two hosts have exchanged their addresses, the node would hear its own id from itself.
         if address is None or address.partition("%")[0] == self.address:
             self.unsent += 1
-        elif self._state is None or self._buffer_guard.admits(self._socket, self._state.number, address):
+        elif self.state is None or self._buffer_guard.admits(self._socket, self.state.number, address):
             self._send(datagram, address)
         else:
             self.unsent += 1
@@ -167,15 +164,15 @@ class UdpTransport:
 
     def source(self) -> bytes:
         """Return the source that receivers see in this node's datagrams."""
-        return self._source_of(self.address, self._port)
+        return self._source_of(self.address, self.port)
 
     def _source_of(self, address: str, port: int) -> bytes:
-        return source(address, port, self._port)
+        return source(address, port, self.port)
 
     def _send(self, datagram: bytes, address: str, port: int | None = None) -> int | None:
         """Return the error number if the kernel refuses the datagram."""
         try:
-            self._socket.sendmsg([datagram], self._ancillary, 0, (address, port or self._port) + self._scope)
+            self._socket.sendmsg([datagram], self._ancillary, 0, (address, port or self.port) + self._scope)
         except OSError as error:
             if not self.unsent and not isinstance(error, BlockingIOError):
                 print_status(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
@@ -241,10 +238,10 @@ class UdpTransport:
                 env.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
 
     def _is_echo(self, address: str, port: int, datagram: bytes) -> bool:
-        return port == self._port and self._echoes.get(hash(datagram)) == address.partition("%")[0]
+        return port == self.port and self._echoes.get(hash(datagram)) == address.partition("%")[0]
 
     def _dispatch(self, broker: Receiver, datagram: bytes, origin: bytes) -> None:
-        node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]  # not yet verified
+        node, epoch, counter = peek_header(datagram)
         self._sender = node
         try:
             accepted = broker.datagram_received(datagram, self._signal(), origin)
@@ -260,10 +257,10 @@ class UdpTransport:
                 self.record("datagram_heard", peer=node, epoch=epoch, counter=counter)
 
     def _signal(self) -> int | None:
-        if self._signals is None or self._state is None:
+        if self._signals is None or self.state is None:
             return None
         known = self._sender is not None and self._addresses.get(self._sender) == self._sender_address
-        return self._signals.of(self._state.number, self._sender_address.partition("%")[0], known)
+        return self._signals.of(self.state.number, self._sender_address.partition("%")[0], known)
 
     def _resolve(self, address: str) -> None:
         self._enter_namespace()
@@ -273,7 +270,7 @@ class UdpTransport:
     def describe(self) -> str:
         """Return the interface and its addresses as text."""
         target = f"broadcast {self.broadcast_address}" if self._family == "ipv4" else "to all on the link"
-        return f"{self.interface} ({self.address}, {target}, UDP port {self._port})"
+        return f"{self.interface} ({self.address}, {target}, UDP port {self.port})"
 
     def warn(self) -> None:
         """Print warnings about a wrong broadcast address, a missing signal strength, or managed mode."""
@@ -282,9 +279,9 @@ class UdpTransport:
                 f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
                 "not hear this node; leave it out"
             )
-        if self._makes_before_break and self._state is not None:
+        if self._makes_before_break and self.state is not None:
             try:
-                stations(self._state.number)
+                stations(self.state.number)
             except OSError:
                 print_status(
                     f"{self.interface} reports no signal, so make_before_break relies on lost beacons and retries"
@@ -301,7 +298,7 @@ class UdpTransport:
         monitor = LinkMonitor()
         signals = SignalMonitor(self._resolve, self._enter_namespace)
         try:
-            self._record_state(self._state, tick)
+            self._record_state(self.state, tick)
             while True:
                 self._record_radio(signals, tick)
                 await monitor.wait()
@@ -315,7 +312,7 @@ class UdpTransport:
         """Read the interface's state, and adopt and record a change."""
         self._enter_namespace()
         state = interface_state(self.interface, self._family, self._preferred_address)
-        if state != self._state:
+        if state != self.state:
             self._changed(state, tick)
         self._check_connection(tick)
 
@@ -341,8 +338,8 @@ class UdpTransport:
         self._on_link_up()
 
     def _changed(self, state: InterfaceState | None, tick: Callable[[], object]) -> None:
-        before = self._state
-        self._state = state
+        before = self.state
+        self.state = state
         name = self.interface
         if state is None:
             print_status(f"{name} has vanished; the node continues and uses it again when it returns")
@@ -351,7 +348,7 @@ class UdpTransport:
                 sock = self._open()
             except DaemonError as error:
                 print_status(f"{error}; trying again later")
-                self._state = before
+                self.state = before
                 return
             self.close()
             self._socket = sock
@@ -385,16 +382,16 @@ class UdpTransport:
             self.record("interface", name=self.interface, state=status, address=state and state.address)
 
     def _record_radio(self, monitor: SignalMonitor, tick: Callable[[], object]) -> None:
-        if self.record is None or self._state is None:
+        if self.record is None or self.state is None:
             return
         try:
-            cell = nl80211.cell(self._state.number)
+            cell = nl80211.cell(self.state.number)
         except OSError:  # not a radio
             return
         peers = {address: peer for peer, address in self._addresses.items()}
         # Behind an access point, the only station is that access point.
         has_signals = has_signal_per_station(self.interface) and not is_managed(self.interface)
-        heard = monitor.sample(self._state.number, peers, POLL_INTERVAL) if has_signals else {}
+        heard = monitor.sample(self.state.number, peers, POLL_INTERVAL) if has_signals else {}
         signals = [{"peer": peers[address], "signal": signal} for address, signal in heard.items()]
         tick()
         self.record("wifi_state", name=self.interface, cell=cell.bssid if cell else None, signals=signals)
@@ -424,14 +421,14 @@ class UdpTransport:
             sock.close()
             if error.errno == errno.EADDRINUSE:
                 raise DaemonError(
-                    f"UDP port {self._port} is in use on {self.interface}, perhaps by another node; "
+                    f"UDP port {self.port} is in use on {self.interface}, perhaps by another node; "
                     "stop that, or give another `port=`"
                 ) from None
-            raise DaemonError(f"UDP port {self._port} on {self.interface}: {error.strerror}") from None
+            raise DaemonError(f"UDP port {self.port} on {self.interface}: {error.strerror}") from None
         return sock
 
     def _bind(self, sock: socket.socket) -> None:
         bind_to_device(sock, self.interface)
         # A neighbor is on the link even if it is outside the subnet, so its unicasts must not go to a router.
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_DONTROUTE, 1)
-        sock.bind(("", self._port))
+        sock.bind(("", self.port))

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from roamcast import Client
-from roamcast.node.client.mqtt.holding import BACKLOG_AGE
+from roamcast.node.client.mqtt.pacing import BACKLOG_AGE
 from roamcast.node.host.boot import is_clock_synchronized
 from tests.node.support.host.field_hosts import QUICK
 from tests.node.support.host.loopback_node import node, nodes

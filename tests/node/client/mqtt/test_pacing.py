@@ -100,7 +100,7 @@ async def test_a_bridge_that_stops_within_a_backlog_has_confirmed_only_what_it_h
 @trio_test(virtual_time=True)
 async def test_messages_that_waited_at_the_sender_are_paced_and_new_ones_are_not(monkeypatch, outage):
     monkeypatch.setattr("roamcast.node.client.mqtt.pacing.WINDOW", 10)
-    monkeypatch.setattr("roamcast.node.client.mqtt.holding.BACKLOG_AGE", 1000)
+    monkeypatch.setattr("roamcast.node.client.mqtt.pacing.BACKLOG_AGE", 1000)
     async with mesh() as (a, b):
         {"none": list, "bridge": a.stop_bridge, "node": a.stop_node}[outage]()
         await trio.sleep(1)
