@@ -178,6 +178,9 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
     """Store the plug-ins' source and hashes. Raises DiskFull, or PluginError if a file changed since loading."""
     loaded = {f"node.{key}": plugin for key, plugin in config.selected_plugins(scenario.node.model_dump()).items()}
     extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key
+    for key in (key.removeprefix("node.") for key in loaded):  # the analysis runs without the plug-ins
+        choice = config.keys()[key].choices[getattr(scenario.node, key)]
+        extra[f"node.{key}"] = {name: value for name in ("base", "supplies") if (value := getattr(choice, name))}
     if isinstance(scenario.mobility, PluginModel):
         loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates

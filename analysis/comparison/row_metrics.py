@@ -42,9 +42,10 @@ _EXCLUDED: dict[str, dict[str, object]] = {
     "disruptions": {"in_window": False, "kind": "startup"},
     "repairs": {"in_window": False},
     "handoffs": {"in_window": False},
+    "part_phases": {"in_window": False},
     "outcomes": {"local": True, "node_down": True},
 }
-_ROW_NOUNS = {"disruptions": "disruption", "repairs": "repair", "handoffs": "handoff", "outcomes": "pair"}
+_ROW_NOUNS = {"outcomes": "pair", "part_phases": "phase"}  # of the others, the singular of the table's name
 _NUMERIC_TYPES = ("int64", "double", "bool")
 _FORMS = {"s": "seconds", "B": "bytes", "m": "length", "m/s": "speed"}  # by unit
 _PERCENTS = {"min": 0.0, "median": 50.0, "max": 100.0}
@@ -73,7 +74,7 @@ class RowMetric(NamedTuple):
     def quantity(self) -> str:
         """The name of a row's value, such as "repair duration"."""
         words = self.column.name.replace("seconds", "duration").replace("meters", "distance").replace("_", " ")
-        return f"{_ROW_NOUNS[self.table]} {words}{self.selection}"
+        return f"{_ROW_NOUNS.get(self.table, self.table[:-1])} {words}{self.selection}"
 
     def definition(self) -> Metric:
         """Return the metric's name and unit."""
@@ -115,12 +116,25 @@ def require_metric(key: str) -> Metric:
     return registry.require_metric(key)
 
 
-def phase_keys(selection: str) -> dict[str, str]:
+def phase_keys(selection: str, runs: Runs = ()) -> dict[str, str]:
     """Return the metric of each phase, by its name, given TABLE[:STATISTIC][:COLUMN=VALUE]... Raises AnalysisError."""
     table, colon, options = selection.partition(":")
+    if table == "part_phases":
+        return _own_phase_keys(f"{table}.seconds{colon}{options}", runs)
     if table not in PHASES:
-        raise AnalysisError(f"{table}: has no phases; give {_choices(table, PHASES)}")
+        raise AnalysisError(f"{table}: has no phases; give {_choices(table, [*PHASES, 'part_phases'])}")
     return {phase: f"{table}.{phase}{colon}{options}" for phase in PHASES[table]}
+
+
+def _own_phase_keys(key: str, runs: Runs) -> dict[str, str]:
+    """Return the metric of each phase that the parts of these runs have marked, in the order of their first starts."""
+    metric = parse(key)
+    found = (_selected_rows(run, metric, ["name", "began"]) for run in runs)
+    names = [name for rows in found if rows for name in rows.sort_by("began")["name"].unique().to_pylist()]
+    if not names:
+        raise AnalysisError(f"{key}: no part of these runs has marked such a phase; see docs/reference/parts.md")
+    others = [option for option in key.split(":") if not option.startswith("name=")]
+    return {name: ":".join([*others, f"name={name}"]) for name in names}
 
 
 def parse(key: str) -> RowMetric:
@@ -179,28 +193,28 @@ def read_values(run: RunSummary, metric: RowMetric) -> np.ndarray | None:
 
     Raises AnalysisError.
     """
-    if run.tables is None or metric.table in lacking_tables(run.marker):
+    column = "in_window" if metric.column.name == "id" else metric.column.name
+    sources = PHASES.get(metric.table, {}).get(column) or (column,)
+    if (rows := _selected_rows(run, metric, sources)) is None:
         return None
-    sources = PHASES.get(metric.table, {}).get(metric.column.name) or (metric.column.name,)
-    names = dict.fromkeys([*sources, *_EXCLUDED[metric.table], *metric.conditions])
-    with file_errors(run.tables.root):
-        if not run.tables.sources(metric.table):
-            return None
-        rows = run.tables.read(metric.table, list(names)).filter(_row_filter(metric))
     if metric.column.name == "id":
         return np.ones(len(rows))
     first, *last = (rows[name].cast(pa.float64()).to_numpy() for name in sources)
     return np.asarray(last[0] - first if last else first)
 
 
-def _row_filter(metric: RowMetric) -> pc.Expression:
+def _selected_rows(run: RunSummary, metric: RowMetric, columns: Sequence[str]) -> pa.Table | None:
+    if run.tables is None or metric.table in lacking_tables(run.marker):
+        return None
     selected = pc.scalar(True)
     for name, value in _EXCLUDED[metric.table].items():
         if name not in metric.conditions:
             selected &= pc.field(name) != value
     for name, values in metric.conditions.items():
         selected &= pc.field(name).isin(values)
-    return selected
+    names = list(dict.fromkeys([*columns, *_EXCLUDED[metric.table], *metric.conditions]))
+    with file_errors(run.tables.root):
+        return run.tables.read(metric.table, names).filter(selected) if run.tables.sources(metric.table) else None
 
 
 def read_samples(runs: Runs, metric: RowMetric) -> Samples:

@@ -206,6 +206,7 @@ class Roaming(NamedTuple):
     handoffs: int  # the number of `moves`, or 0 with `handoff = false`
     control: int  # messages of all brokers and devices
     dropped: int  # events that buffers dropped
+    ping_pongs: int  # among the handoffs
 
     @property
     def moves(self) -> pd.DataFrame:

@@ -68,7 +68,7 @@ type Shown = Literal["always", "known", "some", "never"]
 HIGHER: Better = "higher"
 LOWER: Better = "lower"
 NEITHER: Better = ""
-COUNTER_PREFIX = "counter_"  # of the keys of a strategy's own counters, which are known only from a run's records
+COUNTER_PREFIX = "counter_"  # of the keys of a part's own counters, which are known only from a run's records
 
 
 class NumberFormat(NamedTuple):
@@ -114,8 +114,13 @@ def of_records(kind: str, function: Callable[[pd.DataFrame], float]) -> Formula:
     """Return the formula that applies `function` to the records of one kind that were written in the measured window.
 
     The DataFrame has the columns `t` (s), `node` and the kind's fields, and may be empty. A null number is NaN, and a
-    null text is None. Raises ValueError for an unknown kind.
+    null text is None. `kind` may also name a class among a part's `records`. The metric is then null for a run without
+    that part. Raises ValueError for an unknown kind.
     """
+    if kind[:1].isupper():
+        return Formula(
+            Records, lambda f: float(function(f.by_kind[kind])) if kind in f.by_kind else math.nan, "part_record"
+        )
     if kind not in records():
         raise ValueError(f"found {kind!r}, which is not a kind of record; see the reference of records")
     return Formula(Records, lambda facts: float(function(facts.by_kind[kind])), kind)
@@ -443,6 +448,9 @@ METRICS: list[Metric] = [
            shown="known"),
     Metric("roam_moves", "Roaming", "handoffs", "count", NEITHER, of(Roaming, lambda f: f.handoffs),
            "times a roaming client moved to another broker, which asked the old one for its events", shown="known"),
+    Metric("roam_ping_pongs", "Roaming", "ping-pong handoffs", "count", LOWER, of(Roaming, lambda f: f.ping_pongs),
+           "handoffs that took a client back to the broker that it had left, within 5 s of its previous handoff",
+           shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.attachments["detached_seconds"].dropna().median())),
            "time from the loss of a broker until the next attachment, with detection", shown="known"),
@@ -680,7 +688,7 @@ def find_metric(key: str) -> Metric | None:
         return _earlier_metric(key)
     name = key.removeprefix(COUNTER_PREFIX)
     formula = of(Counters, lambda f: f.totals[name])
-    description = "counted by the strategy, on all hosts"
+    description = "counted by a part, on all hosts"
     return Metric(
         key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
     )

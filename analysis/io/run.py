@@ -166,10 +166,17 @@ class Run:
         return order if order in ("fifo", "causal") and not self.middleware else None
 
     @property
+    def node(self) -> dict[str, Any]:
+        """The table [node], in which a plug-in has the name of the built-in part that it extends."""
+        parts = self.manifest.get("parts", ())
+        bases = {part["key"].removeprefix("node."): part["base"] for part in parts if "base" in part}
+        return {**self.scenario.get("node", {}), **bases}
+
+    @property
     def exchanges(self) -> bool:
         """Whether nodes replace working tree links on purpose."""
-        node = self.scenario.get("node", {})
-        return bool(node.get("make_before_break") == "on" or node.get("optimize", "none") != "none")
+        by_plugin = any("exchanges" in part.get("supplies", ()) for part in self.manifest.get("parts", ()))
+        return by_plugin or self.node.get("make_before_break") == "on" or self.node.get("optimize", "none") != "none"
 
     @property
     def roaming(self) -> tuple[int, ...]:

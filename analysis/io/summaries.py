@@ -60,6 +60,7 @@ _STATE_KINDS = (
     "session_opened",
     "session_closed",
     "handoff",
+    "part_declared",
 )
 KEPT = {kind: schemas()[kind].names for kind in _STATE_KINDS}
 # The kinds that are only counted: the fields to group by (besides `node`), to sum, and to take the maximum of.

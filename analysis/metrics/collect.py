@@ -13,7 +13,7 @@ from roamcast.analysis.definitions import facts, registry
 from roamcast.analysis.disruptions.interruptions import interruption_facts
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
-from roamcast.analysis.network import modes, roaming, tree, uptime
+from roamcast.analysis.network import modes, parts, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ def _measurements(result: RunResult) -> Measurements:
     run = result.run
     return Measurements(
         config=run.measurement,
-        node=run.scenario.get("node", {}),
+        node=run.node,
         radio=run.scenario.get("radio", {}),
         hosts=len({*run.hosts, *result.uptime["node"]}),
         clients={*run.roaming, *result.ingest.tables["device_attached"]["node"]},
@@ -170,6 +170,8 @@ def _records(measured: Measurements) -> Iterator[object]:
     for kind, table in measured.metric_records.items():
         rows = within(to_frame(table.drop_columns("line")), measured.config.window)
         by_kind[kind] = rows.sort_values(["t", "node"], kind="stable", ignore_index=True)
+    if "part_record" in by_kind:
+        by_kind |= parts.records_by_name(by_kind["part_record"], measured.records["part_declared"])
     yield facts.Records(by_kind)
 
 
@@ -210,7 +212,7 @@ def _optional(result: RunResult) -> Iterator[object]:
     yield result.order.facts if result.order else None
     yield result.healing
     yield tree.exchange_facts(result.ingest.tables, window, result.run.exchanges)
-    yield roaming.roaming_facts(result.run, result.moves, result.sent, result.sums.counts)
+    yield roaming.roaming_facts(window, result.run.hands_off, result.moves, result.sent, result.sums.counts)
     yield recovery.recovery_facts(result.recoveries, result.sent)
     yield result.signals.signals
     yield result.signals.fades

@@ -14,11 +14,10 @@ import pandas as pd
 
 from roamcast.analysis.definitions.facts import Roaming
 from roamcast.analysis.network.intervals import Tables, iter_rows
-from roamcast.analysis.network.timeline import within
+from roamcast.analysis.network.timeline import Window, within
 from roamcast.node.schema.record_values import message_families
 
 if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
     from roamcast.mobility import Movement
 
 # The message types of a move, without keepalives, events and routing updates.
@@ -28,6 +27,7 @@ CONTROL = tuple(
     if family in ("clients", "handoff") and name not in ("ALIVE", "SERVED", "HAND_OUT", "PUBLISH")
 )
 SPEEDS = (0.0, 0.5, 1.5, 3.0, 7.0, 15.0, math.inf)  # bin edges in m/s
+PING_PONG_TIME = 5.0  # s
 _SESSION = {"device": "int64", "broker": "int64", "up": "float64", "down": "float64"}
 
 
@@ -115,7 +115,7 @@ def moves(
     tables: Tables,
     attachments: pd.DataFrame,
     arrivals: Mapping[int, tuple[float, int]],
-    disruptions: pd.DataFrame,
+    disruptions: pd.DataFrame | None,
 ) -> pd.DataFrame:
     """Return a row for each attachment, with the columns listed below. `arrivals` is `EventTotals.attachments`.
 
@@ -134,7 +134,8 @@ def moves(
     )
     same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
-    away = _seconds_away(disruptions, tables["host_association"])
+    frame["ping_pong"] = _ping_pongs(frame)
+    away = {} if disruptions is None else _seconds_away(disruptions, tables["host_association"])
     frame["detached_seconds"] = [away.get(key, math.nan) for key in iter_rows(frame, "device", "at")]
 
     # Turns restart in each incarnation of a device, so the time must match as well.
@@ -161,21 +162,16 @@ def moves(
         trajectories[device].speed(at) if device < len(trajectories) else math.nan
         for device, at in iter_rows(frame, "device", "at")
     ]
-    return frame[
-        [
-            "device",
-            "broker",
-            "at",
-            "moved",
-            "detached_seconds",
-            "speed",
-            "admission_delay",
-            "timed_out",
-            "first",
-            "fetched",
-            "duplicates",
-        ]
-    ]
+    delays = ["detached_seconds", "speed", "admission_delay", "timed_out", "first"]
+    return frame[["device", "broker", "at", "moved", *delays, "fetched", "duplicates", "ping_pong"]]
+
+
+def _ping_pongs(frame: pd.DataFrame) -> pd.Series:
+    """Return for each attachment whether it undoes the client's previous move within PING_PONG_TIME."""
+    moved = frame.assign(left=frame["broker"].shift())[frame["moved"]]
+    previous = moved.groupby("device").shift()
+    returns = moved["broker"].eq(previous["left"]) & moved["left"].eq(previous["broker"])
+    return (returns & (moved["at"] - previous["at"] <= PING_PONG_TIME)).reindex(frame.index, fill_value=False)
 
 
 def _seconds_away(disruptions: pd.DataFrame, associations: pd.DataFrame) -> dict[tuple[int, float], float]:
@@ -191,16 +187,16 @@ def _seconds_away(disruptions: pd.DataFrame, associations: pd.DataFrame) -> dict
 
 
 def roaming_facts(
-    run: Run, moves: pd.DataFrame | None, sent: pd.DataFrame, counts: Mapping[str, int]
+    window: Window, hands_off: bool, moves: pd.DataFrame | None, sent: pd.DataFrame, counts: Mapping[str, int]
 ) -> Roaming | None:
     """Return None if no client attached. `sent` is from `overhead.by_type`, and `counts` has the records by kind."""
     if moves is None or moves.empty:
         return None
     control = int(sent.loc[sent["type"].isin(CONTROL), "messages"].sum())
-    measured = within(moves, run.window, "at")
-    handoffs = int(measured["moved"].sum()) if run.hands_off else 0
+    measured = within(moves, window, "at")
+    handoffs, ping_pongs = (int(measured[name].sum()) if hands_off else 0 for name in ("moved", "ping_pong"))
     dropped = counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0)
-    return Roaming(measured, handoffs, control, dropped)
+    return Roaming(measured, handoffs, control, dropped, ping_pongs)
 
 
 def by_speed(moves: pd.DataFrame) -> list[dict[str, object]]:

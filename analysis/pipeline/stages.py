@@ -44,6 +44,7 @@ from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import modes, positions, roaming, tree, uptime
 from roamcast.analysis.network.intervals import Intervals, build_intervals
 from roamcast.analysis.network.outsiders import Outsiders, outsiders
+from roamcast.analysis.network.parts import write_part_tables
 from roamcast.analysis.network.timeline import mark_intervals, mark_times
 from roamcast.analysis.quality.checks import check_run
 from roamcast.analysis.sequences.activities import Activities, find_activities
@@ -164,6 +165,7 @@ def build_result(
         order = ordering.check(run.order, ordering.steps(history))
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
+    write_part_tables(tables, run.window)
     suspended = modes.suspensions(records, spans.uptime)
     off_tree = modes.BroadcastTimes(broker_uptime if run.treeless else suspended)
     contacts = without_hosts(spans.contacts, network.outsiders.bystanders)

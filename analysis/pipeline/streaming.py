@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 import pyarrow as pa
 
-from roamcast.analysis.definitions.facts import Disruptions, Interruptions, LatencyParts, Modes, Repairs, Tree
+from roamcast.analysis.definitions.facts import Disruptions, Interruptions, LatencyParts, Modes, Repairs, Roaming, Tree
 from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
@@ -21,7 +21,7 @@ from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
-from roamcast.analysis.metrics import aggregate, flows, returns
+from roamcast.analysis.metrics import aggregate, flows, overhead, returns
 from roamcast.analysis.metrics.collect import Measurements, collect_facts
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
@@ -29,6 +29,7 @@ from roamcast.analysis.network.intervals import Intervals, Tables, build_interva
 from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.network.uptime import total_uptime
 from roamcast.analysis.quality.checks import check_measurement
+from roamcast.node.schema.config import base_of
 
 if TYPE_CHECKING:
     from roamcast.diagnostics import Diagnostic
@@ -136,6 +137,14 @@ class MetricsCollector:
             state = state.with_roaming(roaming.attachments(*inputs), roaming.sessions(*inputs), devices)
         return evaluate_grouped(state, self._events)
 
+    def _roaming_facts(self) -> Roaming | None:
+        if not self.counts["device_attached"]:
+            return None
+        attachments = roaming.attachments(self._tables, self._intervals.uptime, self._run.duration)
+        moves = roaming.moves(None, self._tables, attachments, self._results.totals.attachments, None)
+        sent = overhead.by_type(self._sums, 0)
+        return roaming.roaming_facts(self._config.window, self._scenario.node.handoff, moves, sent, self._sums.counts)
+
     @cached_property
     def _metrics(self) -> dict[str, float]:
         self._reduce_all()
@@ -144,7 +153,7 @@ class MetricsCollector:
         scenario = self._scenario
         measured = Measurements(
             config=self._config,
-            node=dict(scenario.node),
+            node=dict(scenario.node) | {"strategy": base_of("strategy", scenario.node.strategy)},
             radio=dict(scenario.radio),
             hosts=len(scenario.names),
             clients=scenario.workload.roam,
@@ -169,4 +178,4 @@ class MetricsCollector:
         found = find_interruptions(waits.pairs, self._intervals.contacts, scenario.workload.roam)
         interrupted = interruption_facts(interruption_table(found, True), waits.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree
-        return compute_metrics(*collect_facts(measured), parts, interrupted, unknown=unknown)
+        return compute_metrics(*collect_facts(measured), parts, interrupted, self._roaming_facts(), unknown=unknown)

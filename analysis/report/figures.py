@@ -259,7 +259,7 @@ def _draw_phases(
     for axes, chart in zip(panels, charts, strict=True):
         points = chart.points.copy()
         points[["mean", "low", "high"]] *= factor
-        row_figures.draw_phases(axes, points, _row_labels(chart))
+        row_figures.draw_phases(axes, points, _row_labels(chart), stacked=chart.metric.section != "part_phases")
         xlabel = appearance.ylabels.get(chart.metric.key, label)
         axes.set_title(chart.panel, parse_math=False)
         axes.set(xlabel=xlabel, ylabel=appearance.xlabel or "")

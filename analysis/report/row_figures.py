@@ -1,6 +1,7 @@
 """Draws the charts of studies/row_charts.py: distributions as steps, and phases as stacked bars."""
 
 from collections.abc import Mapping, Sequence
+from itertools import cycle
 from typing import Any
 
 import numpy as np
@@ -34,18 +35,23 @@ def draw_distributions(
     axes.set_ylim(-2, 102)
 
 
-def draw_phases(axes: Axes, points: pd.DataFrame, row_labels: Sequence[str]) -> None:
-    """Draw a bar for each value of x. The whisker at the end of a phase is the interval of that phase alone."""
+def draw_phases(axes: Axes, points: pd.DataFrame, row_labels: Sequence[str], stacked: bool = True) -> None:
+    """Draw a bar for each value of x. The whisker at the end of a phase is the interval of that phase alone.
+
+    Unless they are `stacked`, the phases lie side by side, because they may overlap.
+    """
     rows, _ = pd.factorize(points["x"])
-    points = points.assign(row=rows, end=points.groupby("x", sort=False)["mean"].cumsum())
+    points = points.assign(
+        row=rows, end=points.groupby("x", sort=False)["mean"].cumsum() if stacked else points["mean"]
+    )
     phases = points.groupby("line", sort=False)
-    for index, (phase, bars) in enumerate(phases):
-        color, hatch = PHASE_STYLES[phase]
-        starts = bars["end"] - bars["mean"]
-        style: dict[str, Any] = {"color": color, "hatch": hatch, "edgecolor": "#555555", "linewidth": 0.4}
-        axes.barh(bars["row"], bars["mean"], BAR_HEIGHT, starts, label=phase, **style)
+    for index, ((phase, bars), next_style) in enumerate(zip(phases, cycle(PHASE_STYLES.values()))):
+        color, hatch = PHASE_STYLES[phase] if stacked else next_style
         # Short phases end close together, so each has its whisker at another height.
         heights = bars["row"] + BAR_HEIGHT * ((index + 0.5) / len(phases) - 0.5)
+        middle, height = (bars["row"], BAR_HEIGHT) if stacked else (heights, BAR_HEIGHT / len(phases))
+        style: dict[str, Any] = {"color": color, "hatch": hatch, "edgecolor": "#555555", "linewidth": 0.4}
+        axes.barh(middle, bars["mean"], height, bars["end"] - bars["mean"], label=phase, **style)
         errors = np.nan_to_num([bars["mean"] - bars["low"], bars["high"] - bars["mean"]])
         axes.errorbar(bars["end"], heights, xerr=errors, fmt="none", ecolor="black", elinewidth=0.8, capsize=1)
     axes.set_yticks(range(len(row_labels)), row_labels, parse_math=False)

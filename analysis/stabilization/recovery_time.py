@@ -64,7 +64,7 @@ def audit_tables(run: Run, records: RecordSummary, intervals: Intervals) -> Audi
     tables = records.tables
     if tables["corrupted"].empty:
         return Audit("nothing was corrupted")
-    node = config.defaults() | run.scenario.get("node", {})
+    node = config.defaults() | run.node
     filters = {entry["hash"]: entry["constraints"] for added in tables["table_changed"]["added"] for entry in added}
     subscribed = tables["subscribed"]
     sources = tables["source_changed"]

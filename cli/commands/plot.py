@@ -73,7 +73,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         const="disruptions",
         default=[],
         metavar="TABLE",
-        help="draw the phases of disruptions (default), repairs or handoffs as stacked bars; may be repeated, and "
+        help="draw the phases of disruptions (default), repairs, handoffs or part_phases as bars; may be repeated, and "
         "takes options such as disruptions:median:kind=link",
     )
     parser.add_argument(

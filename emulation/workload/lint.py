@@ -14,7 +14,7 @@ from roamcast.node.filters import parse, why_unsatisfiable
 from roamcast.node.filters.location.attributes import X, Y, destination_of
 from roamcast.node.filters.location.geometry import Rectangle
 from roamcast.node.layers.signatures import SIGNATURE_BYTES
-from roamcast.node.schema.config import FLOODING_STRATEGIES
+from roamcast.node.schema.config import FLOODING_STRATEGIES, base_of
 from roamcast.node.strategies.mesh.flooding import rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
@@ -39,7 +39,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about a valid workload. Raises mobility.TraceError."""
     if scenario.expected_events + len(scenario.logged_publications()) > MAX_EVENTS:
         if (
-            scenario.node.strategy in FLOODING_STRATEGIES
+            base_of("strategy", scenario.node.strategy) in FLOODING_STRATEGIES
             and 0 < scenario.node.flood_rate < scenario.expected_events / scenario.run.duration
         ):
             yield _flooding_overload(scenario.node.flood_rate, "on average")
@@ -199,7 +199,7 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
 
 def _check_flooding_rate(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
     """Replay the rate limit of the host that publishes least, because a host's own events are exempt."""
-    if scenario.node.strategy not in FLOODING_STRATEGIES or not scenario.node.flood_rate:
+    if base_of("strategy", scenario.node.strategy) not in FLOODING_STRATEGIES or not scenario.node.flood_rate:
         return
     published = Counter(event.host for event in events)
     receiver = min(range(len(scenario.names)), key=published.__getitem__)

@@ -7,7 +7,7 @@ from dataclasses import asdict, replace
 from typing import Any, NamedTuple
 
 from roamcast.node.broker.broker import Broker
-from roamcast.node.broker.plugin_lint import actions, determinism, hooks, shared_state
+from roamcast.node.broker.plugin_lint import determinism, hooks, shared_state
 from roamcast.node.broker.plugin_lint.scope import reachable_scopes
 from roamcast.node.broker.plugin_lint.snapshot import Snapshot
 from roamcast.node.broker.plugin_lint.source import Mistake, Source
@@ -125,7 +125,6 @@ def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:
         *_constructor_mistakes(source, kind),
         *shared_state.mistakes(scopes, kind.initializer),
         *determinism.mistakes(source, scopes, kind.services),
-        *actions.mistakes(source, scopes),
     }
     return sorted(found)
 

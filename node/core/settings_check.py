@@ -40,10 +40,10 @@ def _shared_settings(config: NodeConfig) -> dict[str, str]:
     if config.strategy in ("adaptive", "subscription"):
         values["strategy"] = "subscription"  # the two agree on tree links
         values |= {key: as_text(getattr(config, key)) for key in _PROTOCOL_KEYS}
-    if config.strategy in ("leased", "wrapped"):
+    if config.base_strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
         values["hierarchical"] = str(config.hierarchical).lower()
-    if config.strategy == "colored":
+    if config.base_strategy == "colored":
         values |= {key: f"{getattr(config, key):.10g}" for key in ("lease", "refresh", "root")}
     return {key: _printable(value) for key, value in values.items()}
 
@@ -61,7 +61,8 @@ class SettingsCheck(Component):
         self._channels = channels
         self._tree = tree
         self._ours = ours = _shared_settings(endpoint.config)
-        self._initiates = "lease" in ours or not _ANNOUNCED_CHOICES.isdisjoint(ours.items())
+        choices = [*ours.items(), ("strategy", endpoint.config.base_strategy)]
+        self._initiates = "lease" in ours or not _ANNOUNCED_CHOICES.isdisjoint(choices)
         self._announced: SeenSet[LinkId] = SeenSet(MAX_TRACKED)
         self._reported: SeenSet[tuple[NodeId, str]] = SeenSet(MAX_TRACKED)
         self._longest_path = endpoint.config.diameter if check_diameter else 0  # hops; 0 turns the check off
@@ -111,7 +112,7 @@ class SettingsCheck(Component):
 
     def wrap_hop_handlers(self, handlers: HopHandlers, unhandled: Callable[[Peer, wire.Message], None]) -> HopHandlers:
         """Return the handlers with a check for the events of flooding, which lack the header of `adaptive`."""
-        if self._endpoint.config.strategy != "adaptive":
+        if self._endpoint.config.base_strategy != "adaptive":
             return handlers
         handler = handlers[wire.StrategyEvent]
 

@@ -19,7 +19,7 @@ def check(values: Mapping[str, Any], roaming: bool) -> Iterator[ConfigWarning]:
     if roaming and (age := values["client_age"]) < (wait := values["handoff_wait"]):
         message = f"but a new broker waits handoff_wait = {wait:g} s for old ones, so events are dropped meanwhile"
         yield "client_age", f"{age:g} s, {message}"
-    if values["flush"] == "piggyback" and values["reconcile"] == "path":
+    if values["flush"] == "piggyback" and config.base_of("reconcile", values["reconcile"]) == "path":
         yield "flush", 'with reconcile = "path", no subscriptions go with the FLUSH that answers REC: it is broadcast'
     if values["flush"] == "piggyback" and values["advertisements"] == "on" and "flush" not in unused:
         yield "flush", 'with advertisements = "on", a new link gets its subscriptions only after FLUSH: it is broadcast'

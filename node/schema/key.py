@@ -42,6 +42,7 @@ class Choice(NamedTuple):
     excludes: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
     plugin: Plugin | None = None  # its value is the class
+    base: str = ""  # the built-in choice that a plugin extends, and counts as
     parameters: Mapping[str, Key] = {}  # a plugin's own keys, in the table `parameters`
 
 

@@ -81,11 +81,12 @@ def colored_bound(times: Timing) -> Bound:
 
 def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
     """Return the stabilization time of a network of this size, or None if its strategy promises none."""
-    if values["strategy"] == "wrapped":
+    strategy = config.base_of("strategy", values["strategy"])
+    if strategy == "wrapped":
         return wrapped_bound(timing(values, brokers), values["advertisements"] == "on")
-    if values["strategy"] == "colored":
+    if strategy == "colored":
         return colored_bound(timing(values, brokers))
-    if values["strategy"] != "leased":
+    if strategy != "leased":
         return None
     return leased_bound(timing(values, brokers), values["forwarding"], values["variant"])
 
@@ -95,12 +96,13 @@ def lease_errors(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[
     if bound(values, brokers) is None or values["forwarding"] == "flooding":  # which only needs refresh <= lease
         return
     times = timing(values, brokers)
+    strategy = config.base_of("strategy", values["strategy"])
     gap = renewal_gap(times)
     risk = "expire between two renewals"
-    if values["strategy"] == "wrapped":
+    if strategy == "wrapped":
         gap = rebuild_time(times, values["advertisements"] == "on")
         risk = "end before a table is rebuilt"
-    if values["strategy"] == "colored":
+    if strategy == "colored":
         if not values["diameter"]:
             advice = "give the number of brokers minus one, or a smaller number that no path in the tree will exceed"
             yield "diameter", '0 with node.strategy = "colored", whose timers depend on it', advice

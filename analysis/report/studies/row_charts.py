@@ -73,8 +73,9 @@ def _curve(group: RunGroup, samples: Sequence[np.ndarray | None]) -> pd.DataFram
 
 def chart_phases(runs: Runs, selection: str, by: Sequence[str]) -> Chart:
     """Return the phases of a table's rows as `line`, for each setting as `x`. Raises AnalysisError."""
-    keys = row_metrics.phase_keys(selection)
-    first = row_metrics.parse(keys["detection"])
+    keys = row_metrics.phase_keys(selection, runs)
+    first = row_metrics.parse(next(iter(keys.values())))
+    whole = first._replace(conditions={name: values for name, values in first.conditions.items() if name != "name"})
     if first.statistic == "count":
         raise AnalysisError(f"{selection}: phases have durations; leave out count")
     runs, notes = row_metrics.with_row_metrics(runs, keys.values())
@@ -91,7 +92,7 @@ def chart_phases(runs: Runs, selection: str, by: Sequence[str]) -> Chart:
     missing += [f"{phase} in {setting}" for phase, chart in charts.items() for setting in chart.missing]
     points = pd.concat([chart.points.assign(line=phase) for phase, chart in charts.items()])
     positions = {setting: position for position, setting in enumerate(frame["setting"].unique())}
-    label = f"{first.statistic or 'mean'} phases of {first.table}{first.selection}"
+    label = f"{first.statistic or 'mean'} phases of {first.table.replace('part_phases', 'parts')}{whole.selection}"
     return Chart(
         metric=replace(first.definition(), key=f"phases.{selection}", label=label),
         points=points.sort_values("x", key=lambda x: x.map(positions), kind="stable", ignore_index=True),

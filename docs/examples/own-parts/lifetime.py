@@ -13,6 +13,7 @@ class Motion(NamedTuple):
     y: float
     vx: float
     vy: float
+    purpose = "neighbors"
 
     def after(self, seconds):
         return Motion(self.x + seconds * self.vx, self.y + seconds * self.vy, self.vx, self.vy)
@@ -23,7 +24,7 @@ class Lifetime(EtxRepair):
 
     uses = ["position", "exchanges"]
     messages = [Motion]
-    counters = ["early_switches"]
+    phases = ["warning"]
 
     def on_start(self):
         self.motions = {}  # the latest Motion of this node and of each neighbor, with its time
@@ -67,13 +68,20 @@ class Lifetime(EtxRepair):
     # ---- act
     def on_parent_check(self):
         remaining = self.lifetime(self.parent)
-        if remaining < self.parameters.lead:
-            lasting = [node for node in self.neighbors if self.lifetime(node) > remaining + self.parameters.lead]
-            self.switch_parent(lasting, self.switched)
+        if remaining >= self.parameters.lead:
+            self.end_phase("warning", outcome="passed")
+            return
+        self.begin_phase("warning")
+        lasting = [node for node in self.neighbors if self.lifetime(node) > remaining + self.parameters.lead]
+        self.switch_parent(lasting, self.switched)
 
     def switched(self, outcome):
         if outcome == "done":
-            self.count("early_switches")
+            self.end_phase("warning", outcome="switched")
+
+    def on_parent_lost(self, search):
+        self.end_phase("warning", outcome="broke")
+        super().on_parent_lost(search)
 
 
 PARAMETERS = {

@@ -15,11 +15,20 @@ class Approaching(NamedTuple):
     filters: tuple[Filter, ...]
 
 
+class Decision(NamedTuple):
+    """A record of why the client moved."""
+
+    broker: int
+    gain: float  # dB
+
+
 class Margin(BeaconSelection):
     """The client's side. Without signal strengths, it behaves as `beacons` does."""
 
     uses = ["signal"]
     messages = [Approaching]
+    records = [Decision]
+    phases = ["approach"]
 
     def on_start(self):
         self.notify_at = 0.0
@@ -32,10 +41,17 @@ class Margin(BeaconSelection):
             return
         best = max(others, key=lambda other: other.signal)
         if best.signal >= own + self.parameters.margin:
+            self.record(Decision(best.node, best.signal - own))
             self.move(best.node)
-        elif best.signal >= own and self.now() >= self.notify_at:
+        elif best.signal < own:
+            self.end_phase("approach", outcome="passed")
+        elif self.now() >= self.notify_at:
+            self.begin_phase("approach")
             self.notify_at = self.now() + EXPECTED_FOR / 3
             self.send(best.node, Approaching(self.subscriptions))
+
+    def on_detached(self, broker, reason):
+        self.end_phase("approach", outcome=reason)
 
 
 class Ahead(Jedi):

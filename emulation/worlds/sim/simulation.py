@@ -72,6 +72,8 @@ class SimEnvironment(Environment):
         return self._source
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        if action is None:  # from a plug-in, whose line the error then names
+            raise TypeError("a timer needs a function, but found None; write `lambda: ...` around the call")
         return self._clock.timer(self, delay, action)
 
 

@@ -8,6 +8,5 @@ scope          the functions that a node can run, and the objects that they name
 hooks          missing and misnamed hooks, and wrong signatures
 shared_state   changes to objects that all simulated hosts share
 determinism    random numbers and clocks that the run does not control
-actions        actions that are called instead of being passed
 snapshot       changes to shared objects that only a simulation shows
 """

@@ -62,6 +62,8 @@ def _wrong_signatures(source: Source, interface: type, renamed: Container[str | 
 
 def _signature_problem(cls: type, name: str, required: Callable[..., Any]) -> str | None:
     method = getattr(cls, name, None)
+    if method is TreeStrategy.next_hops and getattr(cls, "publish", None) is not TreeStrategy.publish:
+        return None  # it routes by itself, as `colored` does
     if not callable(method) or method in _ABSTRACT or getattr(method, "__isabstractmethod__", False):
         return f"{cls.__name__} does not define {name}"
     if inspect.iscoroutinefunction(method):

@@ -1,5 +1,6 @@
 """Checks the lists in a part's class body, and names its messages."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from roamcast.node import schema
@@ -9,10 +10,10 @@ from roamcast.node.schema.record_values import PURPOSES
 MAX_NAME_BYTES = schema.bound("STRATEGY_CONTROL", "kind")
 
 
-def check(part: Any) -> None:
+def check(part: Any, services: Sequence[str]) -> None:
     """Raise TypeError for a wrong declaration."""
-    if isinstance(part.uses, str) or not set(part.uses).issubset(part._offered_services):
-        offered = ", ".join(map(repr, part._offered_services))
+    if isinstance(part.uses, str) or not set(part.uses).issubset(services):
+        offered = ", ".join(map(repr, services))
         raise TypeError(f"uses: found {part.uses!r}; expected a list with any of {offered}")
     for key in ("messages", "records"):
         if isinstance(classes := getattr(part, key), type):

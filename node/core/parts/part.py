@@ -46,7 +46,7 @@ class NodeServices:
 
 
 def _require_function(service: str, action: object) -> None:
-    """Raise PluginError at the line that called the service. The check of the source cannot trace every value."""
+    """Raise PluginError at the line that called the service."""
     if not callable(action):
         caller = sys._getframe(2)
         raise PluginError(
@@ -59,8 +59,10 @@ def _plain(value: Any) -> Any:
     """Return a record's value in the types of JSON, which has no infinity."""
     if isinstance(value, Mapping):
         return {str(key): _plain(item) for key, item in value.items()}
-    if isinstance(value, list | tuple | Set):
-        return [_plain(item) for item in (sorted(value) if isinstance(value, Set) else value)]
+    if isinstance(value, Set):
+        return _plain(sorted(value))
+    if isinstance(value, list | tuple):
+        return [_plain(item) for item in value]
     if hasattr(value, "tolist"):  # of NumPy
         return _plain(value.tolist())
     if isinstance(value, float):
@@ -251,7 +253,7 @@ class Part:
 
         Raises TypeError for a wrong declaration in the class body.
         """
-        declarations.check(type(self))
+        declarations.check(type(self), self._offered_services)
         self.node, self.epoch = node.endpoint.local
         self.parameters = SimpleNamespace(**_settings(node.endpoint.config))
         self.random = random

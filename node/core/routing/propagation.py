@@ -30,7 +30,7 @@ class PropagatingStrategy(TreeStrategy):
         super().__init__(ctx)
         self._window = window
         config = ctx.endpoint.config
-        tables = TABLES.get(config.strategy, 1) * (2 if "advertised" in config.features() else 1)
+        tables = TABLES.get(config.base_strategy, 1) * (2 if "advertised" in config.features() else 1)
         self.table.share_capacity(tables)
         self._announced_quota = capacity.FilterQuota(capacity.ANNOUNCED_FILTERS.divided(tables))
         self._has_room = ctx.has_room

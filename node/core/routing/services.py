@@ -16,7 +16,9 @@ class BaseStrategy(Part, Strategy):
         if ctx is None:  # from a plug-in's plain `__init__`, before which `create_strategy` has passed the context
             return
         super().__init__(ctx)
-        ctx.parts.add(self, "", Random(self._env.random.getrandbits(64)))
+        # On a tree, a generator of its own would make an empty subclass differ from `subscription`.
+        random = self._env.random if self.uses_tree else Random(self._env.random.getrandbits(64))
+        ctx.parts.add(self, "", random)
         self.needs_beacons = "neighbors" in self.used_services() or ctx.endpoint.config.force_beacons
 
     @classmethod

@@ -77,9 +77,9 @@ CASES = [
     (facts.Signals({-90: 1, -70: 4, -60: 1, -40: 5}), "signal_median=-60 signal_weak=-80"),
     (facts.Fades(mean=-1, deviation=4), "fade_mean=-1 fade_deviation=4"),
     (
-        facts.Roaming(ATTACHMENTS, handoffs=3, control=28, dropped=5),
+        facts.Roaming(ATTACHMENTS, handoffs=3, control=28, dropped=5, ping_pongs=1),
         "roam_attachments=4 roam_moves=3 roam_away=3 roam_let_in=.2 roam_waited=2 roam_first=2 roam_first_p95=11 "
-        "roam_fetched=4 roam_duplicates=3 roam_control=7 roam_dropped=5",
+        "roam_fetched=4 roam_duplicates=3 roam_control=7 roam_dropped=5 roam_ping_pongs=1",
     ),
     (
         facts.Healing(healed=1, late=2, never=3, inconclusive=4, tables=5, deliveries=6, bound=7),

@@ -64,13 +64,24 @@ def test_each_move_has_the_values_of_its_own_attachment():
     arrivals = {1: (12.75, 2), 2: (math.inf, 0), 3: (55.0, 0)}
     attachments = roaming.attachments(TABLES, UPTIME, 90.0)
     moves = roaming.moves(Movement(list("abcd"), [walk] * 4, 90), TABLES, attachments, arrivals, disruptions)
-    assert rows(moves, *moves.columns[2:]) == [
+    assert rows(moves, *moves.columns[2:-1]) == [
         # at, moved, detached_seconds, speed, admission_delay, timed_out, first, fetched, duplicates
         [1, False, None, 1, None, False, None, 0, 0],
         [12, True, 3, 1, 0.5, False, 0.75, 3, 3],
         [22, False, None, 4, None, False, None, 4, 0],
         [51, False, None, 4, 2, True, 4, 8, 0],
     ]
+
+
+def test_a_ping_pong_undoes_the_same_clients_previous_move_within_five_seconds():
+    steps = [  # time, client, broker, whether it is a ping-pong
+        *[(1, 3, 0, False), (10, 3, 1, False), (15, 3, 0, True), (16, 3, 0, False), (17, 3, 1, True)],
+        *[(18, 3, 2, False), (23.1, 3, 1, False), (24, 4, 1, False), (25, 4, 2, False), (26, 4, 1, True)],
+    ]
+    attached = [(float(t), client, broker, number, 0.1) for number, (t, client, broker, _) in enumerate(steps)]
+    tables = TABLES | {"device_attached": frame("t node broker attach_sequence detached_seconds", *attached)}
+    moves = roaming.moves(None, tables, roaming.attachments(tables, UPTIME, 90.0), {}, None)
+    assert moves["ping_pong"].tolist() == [expected for *_, expected in steps]
 
 
 def test_a_speed_on_an_edge_is_in_the_faster_bin_and_only_changes_of_broker_count():

@@ -82,6 +82,7 @@ def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, ta
     observe(scenario, collector.record)
     numbers = collector.metrics()
     skipped = {key for key, metric in BY_KEY.items() if metric.formula.facts is Disruptions}
+    skipped |= {"roam_away"} & numbers.keys()  # it takes its start from the disruptions
     assert all(math.isnan(numbers[key]) for key in skipped)
     compared = {key for key in numbers if key in analysed} - skipped
     assert len(compared) >= 22
@@ -91,7 +92,7 @@ def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, ta
         assert numbers["expected"] > 500
         assert numbers["delivered"] < numbers["expected"]
     if tables is ROAM:
-        assert analysed["roam_moves"] > 10
+        assert numbers["roam_moves"] > 10
         assert 0 < numbers["misrouted_share"] < 0.5
 
 

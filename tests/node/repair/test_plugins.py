@@ -19,6 +19,7 @@ from tests.node.support.overlay.maodv_world import Walkers, World
 from tests.node.support.plugins import OWN_PARTS, loaded, selecting
 from tests.node.support.radio_world import RadioWorld
 from tests.support import pages
+from tests.support.runs import of_kind
 
 TEMPLATE = """from roamcast.node.repair import Candidate, Repair
 from roamcast.node.repair.etx import EtxRepair
@@ -137,7 +138,6 @@ def test_an_exception_names_the_repair(tmp_path):
         ("EtxRepair", "    def __init__(self, ctx): pass", "passes no arguments to __init__"),
         ("EtxRepair", "    def on_parent_check(self): self.depth = 1", "self.depth belongs to the base class"),
         ("EtxRepair", "    seen = []\n    def on_joined(self, candidate): self.seen.append(1)", "share"),
-        ("EtxRepair", "    def on_parent_lost(self, search): search.set_timer(1, self.count('a'))", "runs at once"),
         ("EtxRepair", "    uses = ['exchange']", "expected a list with any of .* 'exchanges'"),
         ("EtxRepair", "    def on_start(self): self.switch_parent([1])", 'add "exchanges" to its `uses`'),
     ],
@@ -168,12 +168,16 @@ def test_a_switch_of_the_parent_is_no_repair_and_never_leads_below_the_node(tmp_
 
 
 @pytest.mark.extended
-def test_the_tables_count_a_repairs_own_messages_for_the_tree_and_its_switches_as_exchanges(tmp_path):
+def test_the_tables_count_a_repairs_own_messages_by_their_purpose_and_its_switches_as_exchanges(tmp_path):
     workload = {"workload": cases.WORKLOAD | {"positions": True}}
     scenario = cases.scenario_of({"strategy": "subscription"}, workload)
     with loaded(OWN_PARTS / "lifetime.py"):
         own = selecting(scenario, parent_selection="lifetime", parameters={"reach": 150.0})
         result = analyse_run(runner.run(own, tmp_path / "run"))
     families = dict(zip(result.sent["type"], result.sent["family"], strict=True))
-    assert families["STRATEGY_CONTROL:repair.Motion"] == "tree"
-    assert result.numbers["counter_early_switches"] == result.numbers["exchanges"] > 0
+    assert families["STRATEGY_CONTROL:neighbors.Motion"] == "neighbors"
+    switches = result.tables.read("part_phases").to_pandas().query("in_window and outcome == 'switched'")
+    assert len(switches) == result.numbers["exchanges"] > 0
+    lost = {record["link"] for record in of_kind(result.run.path, "link_lost") if record["reason"] == "exchanged"}
+    assert lost
+    assert lost.isdisjoint(result.tables.read("repairs")["link"].to_pylist())

@@ -61,12 +61,13 @@ def _min_diameter(scenario: Scenario) -> int:
 
 def floods(node: Mapping[str, Any]) -> bool:
     """Return whether every event goes to every broker, so that links have no routing entries."""
-    return node.get("strategy") in ("event", *config.FLOODING_STRATEGIES) or node.get("forwarding") == "flooding"
+    strategy = config.base_of("strategy", node.get("strategy"))
+    return strategy in ("event", *config.FLOODING_STRATEGIES) or node.get("forwarding") == "flooding"
 
 
 def corruptible_state(node: Mapping[str, Any]) -> list[str]:
     """Return the kinds of state that brokers have with a complete node configuration."""
-    timed = node["strategy"] in ("leased", "wrapped", "colored")
+    timed = config.base_of("strategy", node["strategy"]) in ("leased", "wrapped", "colored")
     return [
         "clients",
         *(() if floods(node) or node["tree"] == "none" else ("tables", "messages")),
@@ -76,7 +77,7 @@ def corruptible_state(node: Mapping[str, Any]) -> list[str]:
 
 def why_unmeasurable(node: Mapping[str, Any]) -> str | None:
     """Return the reason why the analysis cannot measure the time to heal, or None."""
-    if node["strategy"] not in (
+    if config.base_of("strategy", node["strategy"]) not in (
         "adaptive",
         "subscription",
         "hierarchical",
