@@ -180,7 +180,8 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
     extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key
     for key in (key.removeprefix("node.") for key in loaded):  # the analysis runs without the plug-ins
         choice = config.keys()[key].choices[getattr(scenario.node, key)]
-        extra[f"node.{key}"] = {name: value for name in ("base", "supplies") if (value := getattr(choice, name))}
+        traits = {"base": choice.base, "exchanges": "exchanges" in choice.supplies}
+        extra[f"node.{key}"] = {name: value for name, value in traits.items() if value}
     if isinstance(scenario.mobility, PluginModel):
         loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates

@@ -175,7 +175,7 @@ class Run:
     @property
     def exchanges(self) -> bool:
         """Whether nodes replace working tree links on purpose."""
-        by_plugin = any("exchanges" in part.get("supplies", ()) for part in self.manifest.get("parts", ()))
+        by_plugin = any(part.get("exchanges") for part in self.manifest.get("parts", ()))
         return by_plugin or self.node.get("make_before_break") == "on" or self.node.get("optimize", "none") != "none"
 
     @property
