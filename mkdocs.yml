@@ -52,6 +52,7 @@ nav:
           - how-to/simulate/location.md
           - how-to/simulate/obstacles.md
           - how-to/simulate/sweeps.md
+          - how-to/simulate/advice.md
           - how-to/simulate/compile.md
           - how-to/simulate/plugins.md
       - Emulation:

@@ -22,10 +22,15 @@ def is_study(path: Path) -> bool:
 
 def load(path: Path, keep: str = "tables", overrides: Mapping[str, object] = {}) -> Study:
     """Load and validate a study, and print its inputs and its warnings. Raises RoamcastError."""
-    from roamcast.experiments.studies.study import check, side_effects
     from roamcast.topologies.scenario import study
 
-    loaded = study.load(path, overrides)
+    return announce(study.load(path, overrides), keep)
+
+
+def announce(loaded: Study, keep: str) -> Study:
+    """Validate a study beyond its schema, print its inputs and its warnings, and return it. Raises RoamcastError."""
+    from roamcast.experiments.studies.study import check, side_effects
+
     for line in _describe_inputs(loaded):
         info(escape(line))
     for warning in check(loaded, keep):

@@ -6,6 +6,7 @@ from roamcast.analysis.comparison.groups import RunGroup, Runs, factors
 MAIN_METRICS = (
     "ratio",
     "bound",
+    "interruption_time",
     "latency_mean",
     "latency_p95",
     "airtime_per_delivery",
@@ -13,7 +14,7 @@ MAIN_METRICS = (
     "bytes_per_delivery",
 )
 # The short table of results has these, where they were tested.
-BRIEF_METRICS = ("ratio", "ratio_all", "latency_mean", "airtime_per_delivery")
+BRIEF_METRICS = ("ratio", "ratio_all", "interruption_time", "latency_mean", "airtime_per_delivery")
 # These metrics matter whenever hosts go down.
 CHURN_METRICS = ("ratio_all", "latency_all_p95", "availability")
 # A comparison gets these metrics if its settings differ in a key that begins with one of these prefixes.

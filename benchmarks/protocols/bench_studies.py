@@ -19,16 +19,18 @@ import roamcast
 from benchmarks import measured
 from benchmarks.processes import measure
 from roamcast.analysis import Results
+from roamcast.analysis.comparison.compare import DIFFERS
 from roamcast.analysis.definitions.registry import BY_KEY
+from roamcast.analysis.report.studies import comparison_table, key_labels
 from roamcast.analysis.report.text import format_estimate
 from tests.support import pages
 from tests.support.command import ROOT
 
 PAGE = "results/studies.md"
 EFFECT_COLUMNS = {  # by metric: heading, factor and decimals
-    "ratio": ("Delivery (%)", 100, 2),
+    "ratio_all": ("Delivery (%)", 100, 2),
+    "interruption_time": ("Interrupted, per flow (s)", 1, 2),
     "latency_mean": ("Mean delay (ms)", 1000, 0),
-    "outage_median": ("Median outage of the tree (ms)", 1000, 0),
     "airtime_per_delivery": ("Airtime per delivery (µs)", 1e6, 0),
 }
 
@@ -50,17 +52,22 @@ def without_pauses(results: Results) -> Iterator[list[str]]:
 
 
 def effects(results: Results) -> Iterator[list[str]]:
-    """Yield the header, the metrics with all mechanisms, and the paired differences that each switch makes."""
-    comparisons = results.compare("setting", metrics=list(EFFECT_COLUMNS)).comparisons
+    """Yield the header, and for each churn the metrics with all mechanisms and the differences that each switch makes.
+
+    The comparison is the default one, so that the marks are those of the study's report.
+    """
     yield ["", *(heading for heading, _, _ in EFFECT_COLUMNS.values())]
-    baseline = [(row.metric.key, row.left.mean) for row in comparisons[0].rows]
-    yield [comparisons[0].left.label, *(_scaled(key, mean) for key, mean in baseline)]
-    for comparison in comparisons:
-        cells = []
-        for row in comparison.rows:
-            mean, low, high = (_scaled(row.metric.key, value, "+") for value in row.difference[:3])
-            cells.append(f"{mean} [{low}, {high}]")
-        yield [comparison.right.label, *cells]
+    metrics = [BY_KEY[key] for key in EFFECT_COLUMNS]
+    for baseline, *others in comparison_table.blocks(results.compare().comparisons):
+        churn = key_labels.value_text(baseline.group.runs[0], "churn.uptime", results.runs)
+        means = [_scaled(metric.key, others[0].difference(metric).left.mean) for metric in metrics]
+        yield [f"**all on, {churn if churn.startswith('no') else f'uptime {churn} s'}**", *means]
+        for setting in others:
+            cells = []
+            for row in map(setting.difference, metrics):
+                mean, low, high = (_scaled(row.metric.key, value, "+") for value in row.difference[:3])
+                cells.append(f"{mean} [{low}, {high}]" + " \\*" * (row.verdict == DIFFERS))
+            yield [setting.group.runs[0].value("label"), *cells]
 
 
 def _scaled(key: str, value: float, sign: str = "") -> str:

@@ -4,7 +4,7 @@ import argparse
 import math
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from roamcast.cli import scenarios, spark_options, studies
 from roamcast.cli.arguments import add_verbosity, integer
@@ -41,11 +41,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="STUDY",
         help="a TOML file, or an example's name such as park-beacons (docs/reference/study-file.md)",
     )
+    add_options(parser, "studies/NAME")
+
+
+def add_options(parser: argparse.ArgumentParser, default_folder: str) -> None:
+    """Add the options that `advise` shares."""
     parser.add_argument(
         "--out",
         type=Path,
         metavar="DIR",
-        help="folder for the results; existing runs are not repeated (default: studies/NAME)",
+        help=f"folder for the results; existing runs are not repeated (default: {default_folder})",
     )
     parser.add_argument(
         "-j",
@@ -75,23 +80,28 @@ def run(args: Arguments) -> int:
     from roamcast.cli.compiler import automatic
 
     study = studies.load(args.study, args.keep)
-    scenarios.prepare(args.study, [setting.scenario for setting in study.settings], args.allow_commands)
+    seconds = prepare(args, study)
+    with for_runs(raw(sys.stderr)) as progress:
+        counter = automatic.building_first(progress, seconds, args.jobs)
+        results = api.sweep(study, args.out, progress=counter, **options(args))
+    return print_outcome(study, results)
+
+
+def prepare(args: Arguments, study: Study) -> float:
+    """Check the options, print the study's size, and return the estimated seconds of a local run. Raises UserError."""
+    from roamcast.cli.compiler import automatic
+
+    given = [setting.scenario for setting in study.settings]
+    scenarios.prepare(args.study, given, args.allow_commands)
     spark_options.check(args)
     info(f"{study.name}: {studies.describe_size(study)} ...")
-    seconds = automatic.run_time(setting.scenario for setting in study.settings) if spark_options.is_local(args) else 0
-    with for_runs(raw(sys.stderr)) as progress:
-        results = api.sweep(
-            study,
-            args.out,
-            keep=args.keep,
-            jobs=args.jobs,
-            progress=automatic.building_first(progress, seconds, args.jobs),
-            allow_commands=args.allow_commands,
-            virtual_time=args.virtual_time,
-            master=args.master,
-            remote=args.remote,
-        )
-    return print_outcome(study, results)
+    return automatic.run_time(given) if spark_options.is_local(args) else 0
+
+
+def options(args: Arguments) -> dict[str, Any]:
+    """Return the options that go to the API unchanged."""
+    names = ("keep", "jobs", "allow_commands", "virtual_time", "master", "remote")
+    return {name: getattr(args, name) for name in names}
 
 
 def print_outcome(study: Study, results: SweepResults) -> int:

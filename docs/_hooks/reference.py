@@ -416,7 +416,7 @@ def _formats() -> Iterator[str]:
 GENERATORS = {
     "commands": _commands,
     "api-experiments": lambda: [
-        *_api("roamcast", "Scenario", "run", "record", "sweep", "analyse", "load", "Results"),
+        *_api("roamcast", "Scenario", "run", "record", "sweep", "advise", "analyse", "load", "Results"),
         *_api("roamcast.analysis.report.studies.comparison", "ComparisonReport"),
         *_api("roamcast", "RoamcastError", "ScenarioError", "AnalysisError"),
     ],

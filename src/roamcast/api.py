@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from roamcast.analysis import Results
     from roamcast.emulation.worlds.base import Notify, Report
+    from roamcast.experiments.studies.advice import Advice, Draft
     from roamcast.experiments.studies.engine import Progress
     from roamcast.experiments.studies.study import SweepResults
 
@@ -245,6 +246,38 @@ def sweep(
     folder = Path("studies", study.name) if out is None else Path(out).expanduser()
     outcome = sweeps.sweep(study, folder, progress or _print_progress, jobs, master, remote, spark, keep, virtual_time)
     return sweeps.SweepResults(folder, outcome, spark, master, remote)
+
+
+def advise(
+    scenario: Scenario | Draft | FilePath,
+    out: FilePath | None = None,
+    *,
+    seeds: str | Iterable[int] | None = None,
+    metric: str | None = None,
+    **options: Any,
+) -> Advice:
+    """Sweep a scenario and [variants of it](../how-to/simulate/advice.md), and return `Results` that rank them.
+
+    They print as the budget and the ranked table. Their `ranking` is a `ComparisonReport`, the most helpful variant
+    first, and `metric` the key that ranks them. `options` and the errors are those of `sweep`.
+
+    Args:
+        scenario: A scenario, or the file of a scenario or a study. A study's `[[settings]]` replace the variants.
+        out: The study's folder. By default, `studies/NAME-advice`.
+        seeds: By default, a study's own, or 1 to 10.
+        metric: `ratio`, `ratio_all`, `interruption_time`, `latency_mean` or `airtime_per_delivery`. By default,
+            `ratio_all`, or `interruption_time` if next to nothing was avoidably lost.
+    """
+    from roamcast.experiments.studies import advice
+    from roamcast.experiments.studies import study as sweeps
+
+    if isinstance(scenario, Scenario):
+        scenario = advice.Draft(scenario._path, {}, scenario._layers)
+    elif not isinstance(scenario, advice.Draft):
+        scenario = advice.Draft.read(Path(scenario).expanduser())
+    draft = scenario.with_seeds(None if seeds is None else _seeds_text(seeds))
+    sweeps.check(draft.build())
+    return advice.advise(draft, partial(sweep, out=out or draft.default_folder, **options), metric)
 
 
 def start_spark(master: str | None, remote: str | None) -> None:

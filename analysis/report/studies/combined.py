@@ -1,7 +1,7 @@
 """The HTML report of several runs: its page, and the content for the seeds of one setting."""
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -26,7 +26,7 @@ LISTED = (
     *("ratio", "ratio_all", "bound", "ratio_to_bound"),
     *("latency_median", "latency_p95", "hops_mean", "bytes_per_delivery"),
 )
-PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "outage_median")
+PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "interruption_median")
 MAX_DISRUPTIONS = 10
 type Row = Sequence[str | Cell]
 
@@ -53,7 +53,7 @@ class Page(NamedTuple):
     subtitle: str
     figures: list[Figure]
     table: Table
-    losses: Table | None = None
+    losses: Mapping[str, Table] = {}  # by the id of the heading
     findings: Table | None = None
 
 

@@ -116,9 +116,8 @@ def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), 
     """
     settings = blocks(comparisons)
     groups = [setting.group for block in settings for setting in block]
-    columns = [
-        Column(metric, groups) for metric in compare.tested_metrics(comparisons) if not brief or metric.key in brief
-    ]
+    tested = {metric.key: metric for metric in compare.tested_metrics(comparisons)}
+    columns = [Column(tested[key], groups) for key in brief or tested if key in tested]
     headings = [column.heading for column in columns]
     runs = [run for group in groups for run in group.runs]
     keys = _key_columns(settings)

@@ -5,19 +5,24 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcast.analysis.comparison.compare import Comparison
-from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition
 from roamcast.analysis.comparison.relevant_metrics import following_keys
-from roamcast.analysis.definitions.reasons import REASONS
-from roamcast.analysis.definitions.registry import Metric, require_metric
+from roamcast.analysis.definitions.registry import Metric
 from roamcast.analysis.report import charts, line_styles
-from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
-from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels
+from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels, loss_tables
 from roamcast.analysis.report.studies.combined import Figure, Row, Table
 from roamcast.diagnostics import Diagnostic
 
-HEADLINE_METRICS = ("ratio", "ratio_all", "ratio_to_bound", "latency_mean", "airtime_per_delivery")
+HEADLINE_METRICS = (
+    "ratio",
+    "ratio_all",
+    "ratio_to_bound",
+    "interruption_time",
+    "interruption_median",
+    "latency_mean",
+    "airtime_per_delivery",
+)
 # The chart of delivery over time has a line for each run, and is legible with up to this many settings.
 MAX_SETTINGS_OVER_TIME = 3
 # More lines than one figure can hold are divided into figures of this many.
@@ -40,13 +45,14 @@ def write(
     figures = list(_figures(named, runs, styles))
     if len(named) <= MAX_SETTINGS_OVER_TIME:
         figures += combined.delivery_over_time(named, styles)
+    losses = {"budget": loss_tables.budget(named), "losses": loss_tables.reasons(named)}
     name, _, repetitions = comparison_table.title(groups).rpartition(": ")
     page = combined.Page(
         title=name,
         subtitle=f"{len(groups)} settings, {len(runs)} runs: {repetitions}",
         figures=figures,
         table=_with_key_columns("Comparison", full),
-        losses=_loss_table(named),
+        losses={name: _with_key_columns(one.title, one) for name, one in losses.items() if one},
         findings=_with_key_columns("Results", brief) if brief.headings else None,
     )
     combined.write_page(page, named, diagnostics, failed, path)
@@ -89,33 +95,3 @@ def _parts(chart: Chart) -> Iterator[tuple[Chart, str]]:
     for number, first in enumerate(range(0, len(lines), LINES_PER_PART), 1):
         is_shown = chart.points["line"].isin(lines[first : first + LINES_PER_PART])
         yield replace(chart, points=chart.points[is_shown]), f"-{number}"
-
-
-def _loss_table(groups: Sequence[RunGroup]) -> Table | None:
-    """Return each setting's losses by reason, the most frequent reason first, or None if nothing was lost."""
-    shares = {}  # by reason, with a value for each group
-    totals = {}
-    for reason in REASONS:
-        shares[reason] = [_lost_share(group, reason) for group in groups]
-        totals[reason] = sum(share for share in shares[reason] if share > 0)  # leaves out NaN
-    reasons = [reason for reason in REASONS if totals[reason] > 0]
-    if not reasons:
-        return None
-    reasons.sort(key=lambda reason: -totals[reason])
-
-    rows: list[Row] = []
-    for index, group in enumerate(groups):
-        cells = [format_cell(shares[reason][index], "share") for reason in reasons]
-        rows.append([group.label, *cells])
-    names = [reason.replace("_", " ") for reason in reasons]
-    notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
-    for name, reason in zip(names, reasons):
-        metric = require_metric(f"lost_{reason}")
-        notes.append(f"{name}: {metric.description}")
-    return Table("Why events were lost", ["setting", *names], [rows], notes)
-
-
-def _lost_share(group: RunGroup, reason: str) -> float:
-    expected = group.values("expected")
-    lost = group.values(f"lost_{reason}")
-    return estimate(count / expected[sample] for sample, count in lost.items() if expected.get(sample)).mean

@@ -1,17 +1,17 @@
 """The costliest disruptions of several runs, each with the command that explains it."""
 
-import heapq
 import os
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from roamcast.analysis.disruptions.text import costliest
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.report import sequence_text
 
-_COST = ("lost_pairs", "delayed_pairs", "seconds")
+_COST = ("avoidable_pairs", "avoidable_delay", "lost_expected_pairs", "delayed_pairs")
 
 
 class Disruption(NamedTuple):
@@ -33,18 +33,13 @@ class Disruption(NamedTuple):
 
 
 def find(runs: Sequence[RunSummary], count: int) -> list[Disruption]:
-    """Return the disruptions with the most lost pairs, then delayed pairs, then seconds. Raises AnalysisError."""
-    candidates = (candidate for run in runs if run.tables for candidate in _candidates(run))
-    return [_read(run, name) for _, run, name in heapq.nlargest(count, candidates, key=lambda one: one[0])]
-
-
-def _candidates(run: RunSummary) -> Iterator[tuple[tuple[float, ...], RunSummary, str]]:
-    """Yield the cost, the run and the id of each disruption that the metrics cover, or that lost events."""
-    with file_errors(_tables(run).root):
-        rows = _tables(run).read("disruptions", ["id", "kind", "in_window", *_COST]).to_pylist()
-    for row in rows:
-        if row["in_window"] and (row["kind"] != "startup" or row["lost_pairs"]):
-            yield tuple(row[column] for column in _COST), run, row["id"]
+    """Return the disruptions with the most avoidable losses, then delay, and none without. Raises AnalysisError."""
+    candidates = []
+    for run in (run for run in runs if run.tables):
+        with file_errors(_tables(run).root):
+            rows = _tables(run).read("disruptions", ["id", "in_window", *_COST]).to_pylist()
+        candidates += costliest(row | {"run": run} for row in rows if row["in_window"])[:count]
+    return [_read(row["run"], row["id"]) for row in costliest(candidates)[:count]]
 
 
 def _read(run: RunSummary, name: str) -> Disruption:

@@ -194,6 +194,7 @@ def test_only_the_main_metrics_are_tested_unless_others_are_named():
     main = [
         "ratio",
         "bound",
+        "interruption_time",
         "latency_mean",
         "latency_p95",
         "airtime_per_delivery",

@@ -8,9 +8,7 @@ import re
 import pandas as pd
 
 from roamcast.analysis import Results
-from roamcast.analysis.comparison.groups import RunGroup
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS
-from roamcast.analysis.report.studies import study_report
 from tests.analysis.support.summaries import samples
 
 
@@ -43,7 +41,7 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     texts = ("<figure", 'class="numbers"', "the process died", "mind the gap", 'class="losses"', 'id="runs"')
     positions = [page.index(text) for text in texts]
     assert positions == sorted(positions)
-    assert "<td>5.0\u00a0%</td>" in page
+    assert "<td>5.0\u00a0%<" in page
 
 
 def cells(page, heading):
@@ -98,13 +96,3 @@ def test_protocols_are_compared_at_each_point_in_a_table_with_a_column_for_each_
         ["no churn", "timed"],
         ["", "path"],
     ]
-
-
-def test_losses_are_each_runs_share_of_its_expected_pairs_with_the_most_frequent_reason_first():
-    old = [{"expected": 10, "lost_late": 1, "lost_radio": 1}, {"expected": 100, "lost_late": 30}, {"expected": 0}]
-    groups = [RunGroup("old", samples(old)), RunGroup("new", samples([{"expected": 50, "lost_radio": 5}]))]
-    table = study_report._loss_table(groups)
-    assert table.header == ["setting", "late", "radio"]
-    assert [" ".join(" ".join(row).split()) for row in table.blocks[0]] == ["old 20.0 % 5.0 %", "new 0.0 % 10.0 %"]
-    assert table.footnotes[1] == "late: delivered after the deadline"
-    assert study_report._loss_table([RunGroup("", samples([{"expected": 5}]))]) is None

@@ -3,27 +3,36 @@
 from dataclasses import replace
 from pathlib import Path
 
-from roamcast.analysis.report.studies import worst_disruptions
+from roamcast.analysis.comparison.groups import RunGroup
+from roamcast.analysis.report.studies import combined, worst_disruptions
 from tests.analysis.support.histories import rows
 from tests.analysis.support.memory_tables import MemoryTables
 from tests.analysis.support.summaries import samples
 
 
 def run_with(*disruptions):
-    tables = MemoryTables(disruptions=rows("id kind in_window lost_pairs delayed_pairs seconds", *disruptions))
+    tables = MemoryTables(
+        disruptions=rows("id in_window avoidable_pairs avoidable_delay lost_expected_pairs delayed_pairs", *disruptions)
+    )
     tables.root = Path("tables")
     return samples([0.5], tables=tables)[0]
 
 
-def test_lost_pairs_rank_before_delayed_ones_and_seconds_and_a_harmless_start_up_never():
-    first = run_with(
-        ("a", "startup", True, 0, 99, 9.0), ("b", "link", True, 0, 5, 1.0), ("c", "link", False, 9, 0, 1.0)
-    )
-    second = run_with(("a", "startup", True, 1, 0, 0.5), ("b", "host", True, 0, 4, 8.0), ("c", "link", True, 0, 5, 2.0))
+def test_avoidable_losses_rank_before_delay_and_what_was_unavoidable_never():
+    first = run_with(("a", True, 0, 0.0, 99, 0), ("b", True, 0, 5.0, 0, 1), ("c", False, 9, 0.0, 9, 0))
+    second = run_with(("a", True, 1, 0.0, 1, 0), ("b", True, 0, 4.0, 50, 8), ("c", True, 0, 6.0, 0, 2))
     runs = [first, *samples([0.5]), second]
     found = [(one.run, one.row["id"]) for one in worst_disruptions.find(runs, 9)]
     assert found == [(second, "a"), (second, "c"), (first, "b"), (second, "b")]
-    assert [one.row["seconds"] for one in worst_disruptions.find(runs, 2)] == [0.5, 2]
+    assert [one.row["avoidable_delay"] for one in worst_disruptions.find(runs, 2)] == [0, 6]
+
+
+def test_a_report_has_no_worst_disruptions_if_nothing_was_avoidable(tmp_path):
+    run = run_with(("a", True, 0, 0.0, 99, 0))
+    combined.write_page(
+        combined.Page("", "", [], combined.Table("", [], [], [])), [RunGroup("", [run])], [], [], tmp_path / "x.html"
+    )
+    assert "Worst disruptions" not in (tmp_path / "x.html").read_text()
 
 
 def test_the_command_names_a_run_directory_or_else_the_study_and_the_run():

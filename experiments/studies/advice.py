@@ -1,0 +1,209 @@
+"""What would help? Sweep a scenario, read its budget, sweep the variants to which that points, and rank them.
+
+The result is an ordinary study. Its verdicts are those of `Results.compare`, so they agree with its report.
+"""
+
+import html
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from roamcast.analysis.comparison import compare
+from roamcast.analysis.comparison.compare import Comparison, MetricDifference
+from roamcast.analysis.comparison.confidence import estimate
+from roamcast.analysis.comparison.groups import RunGroup, factors
+from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS
+from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.analysis.definitions.registry import BY_KEY, HIGHER
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.report.studies import comparison_table, loss_tables
+from roamcast.analysis.report.studies.comparison import ComparisonReport
+from roamcast.experiments.studies import variants
+from roamcast.experiments.studies.study import SweepResults
+from roamcast.experiments.studies.variants import Variant
+from roamcast.node.schema import config
+from roamcast.topologies.scenario import examples, loader
+from roamcast.topologies.scenario import study as studies
+from roamcast.topologies.scenario.errors import ScenarioError, one_line, show
+from roamcast.topologies.scenario.lint import unused
+from roamcast.topologies.scenario.study import Study
+
+BASELINE = "as given"
+DEFAULT_SEEDS = "1-10"
+# If fewer pairs than this share were avoidably lost, time ranks the variants in place of delivery.
+MIN_LOST_SHARE = 0.001
+MIN_PART_SHARE = 0.15  # A part of the budget gets its remedies tried if it has this share of what was avoidable.
+DELIVERY_METRICS = ("ratio", "ratio_all")
+
+
+class Draft(NamedTuple):
+    """The arguments of `study.build` for a scenario or a study, whose settings may still be open."""
+
+    path: Path
+    tables: dict[str, Any]
+    base: studies.Layers = ()
+    overrides: Mapping[str, Any] = {}
+
+    @classmethod
+    def read(cls, path: Path, overrides: Mapping[str, Any] = {}) -> Draft:
+        """Return the draft of a scenario's or a study's file, or of an example. Raises ScenarioError."""
+        if studies.is_study(path):
+            file = examples.locate(path)
+            return cls(file, loader.read(file), (), overrides)
+        return cls(path, {}, loader.read_layers(path), overrides)
+
+    def with_seeds(self, seeds: str | None) -> Draft:
+        """Return the draft with these seeds, or else with its own or the default ones."""
+        given = {} if seeds is None else {"seeds": seeds}
+        return self._replace(tables={"seeds": DEFAULT_SEEDS} | self.tables | given)
+
+    @property
+    def lists_variants(self) -> bool:
+        """Whether the user has given the settings, of which the first is the baseline."""
+        return "settings" in self.tables
+
+    @property
+    def default_folder(self) -> Path:
+        return Path("studies", self.path.stem if self.lists_variants else f"{self.path.stem}-advice")
+
+    def build(self, added: Sequence[Variant] = ()) -> Study:
+        """Return the study of the user's settings, or of the baseline and the `added` ones. Raises ScenarioError."""
+        settings = [{"label": BASELINE}, *({"label": one.label, "node": dict(one.node)} for one in added)]
+        return studies.build(self.path, {"settings": settings} | self.tables, self.base, self.overrides)
+
+
+class Advice(SweepResults):
+    """The results of `advise`. They print as the budget and the ranked table.
+
+    Attributes:
+        metric: The key of the metric that ranks the variants.
+        ranking: The `ComparisonReport` of the variants with the scenario as given, the most helpful first.
+    """
+
+    def __init__(self, results: SweepResults, metric: str, tried: Sequence[Variant]) -> None:
+        vars(self).update(vars(results))
+        report = self.compare()
+        tested = [one.key for one in compare.tested_metrics(report.comparisons)]
+        self.metric = metric if metric in tested else "ratio"  # `ratio_all` is tested only if hosts went down
+        self._tried = tried
+        self._blocks = [
+            sorted((setting.comparison for setting in block if setting.comparison), key=self._gain, reverse=True)
+            for block in comparison_table.blocks(report.comparisons)
+        ]
+        self.ranking: ComparisonReport = replace(report, comparisons=[one for block in self._blocks for one in block])
+
+    def __repr__(self) -> str:
+        return self.brief()
+
+    def _repr_html_(self) -> str:
+        return f'<pre style="white-space: pre">{html.escape(self.brief())}</pre>'
+
+    def brief(self) -> str:
+        """Return the budget, the variants, their ranked differences and the conclusion as text."""
+        budget = loss_tables.budget([block[0].left for block in self._blocks])
+        sections = [comparison_table.as_text(budget)] if budget else []
+        if self._tried:
+            sections.append("\n".join(["Variants:", *map(_describe, self._tried)]))
+        sections.append(self.ranking.brief())
+        conclusions = [one_line(self._conclusion(block)) for block in self._blocks]
+        sections.append("\n".join([f"Ranked by {BY_KEY[self.metric].name}.", *conclusions]))
+        return "\n\n".join(sections)
+
+    def _row(self, comparison: Comparison) -> MetricDifference | None:
+        return comparison_table.Setting(comparison.right, comparison).difference(BY_KEY[self.metric])
+
+    def _gain(self, comparison: Comparison) -> float:
+        row = self._row(comparison)
+        if row is None or math.isnan(row.difference.mean):
+            return -math.inf
+        return row.difference.mean if row.metric.better == HIGHER else -row.difference.mean
+
+    def _conclusion(self, block: Sequence[Comparison]) -> str:
+        """Return the sentences on one baseline, given its ranked comparisons."""
+        baseline = block[0].left
+        shares = _avoidable_shares(baseline, self.metric)
+        sentences = [f"{baseline.label}:"] if len(self._blocks) > 1 else []
+        if shares:
+            part = max(shares, key=shares.__getitem__)
+            cost = "losses" if self.metric in DELIVERY_METRICS else "delay"
+            sentences.append(f"Of the avoidable {cost}, the largest part is {part} ({100 * shares[part]:.0f} %).")
+        verdicts = {
+            one.right.runs[0].value("label"): row.verdict
+            for one in block
+            if (row := self._row(one)) and self._gain(one) > 0
+        }
+        sure = [label for label, verdict in verdicts.items() if verdict in (compare.DIFFERS, compare.CONSTANT)]
+        undecided = [
+            label for label, verdict in verdicts.items() if verdict in (compare.INCONCLUSIVE, compare.UNTESTED)
+        ]
+        if sure:
+            sentences.append(f"What helps: {'; '.join(sure)}.")
+        if undecided:
+            sentences.append(f"What may help, as more seeds would tell: {'; '.join(undecided)}.")
+        if not sure and not undecided:
+            sentences.append("No variant helps.")
+        return " ".join(sentences)
+
+
+def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | None = None) -> Advice:
+    """Run the draft and its variants through `sweep`, and rank them. Raises RoamcastError."""
+    if metric is not None and metric not in BRIEF_METRICS:
+        raise AnalysisError(f"`metric=`: found {show(metric)}; give one of {', '.join(BRIEF_METRICS)}")
+    study = draft.build()
+    if not draft.lists_variants and study.settings[0].scenario.middleware:
+        hint = "list the changes to try as the [[settings]] of a study, after the baseline"
+        raise ScenarioError.at(draft.path, "middleware", "a system whose settings Roamcast does not know", hint)
+    results = sweep(study)
+    if not results.runs:
+        raise AnalysisError(f"every run failed; {results.failed[0]}")
+    first = results.where(label=study.settings[0].label.partition(": ")[0])
+    baselines = [RunGroup(label, setting.runs) for label, setting in first.settings().items()]
+    metric = metric or _default_metric(baselines)
+    tried = []
+    if not draft.lists_variants:
+        shares = (item for baseline in baselines for item in _avoidable_shares(baseline, metric).items())
+        tried = list(suitable_variants(draft, {part for part, share in shares if share >= MIN_PART_SHARE}))
+        results = sweep(draft.build(tried))
+    if not factors(results.runs):
+        raise AnalysisError(
+            results.failed[0] if results.failed else f"{draft.path}: found no variant; add [[settings]]"
+        )
+    return Advice(results, metric, tried)
+
+
+def suitable_variants(draft: Draft, parts: set[str]) -> Iterator[Variant]:
+    """Yield the variants for these parts of the budget that are valid in the draft, and change something there."""
+    for variant in variants.candidates(draft.build().settings[0].scenario, parts):
+        try:
+            scenario = draft.build([variant]).settings[-1].scenario
+        except ScenarioError:  # it conflicts with the scenario, or equals it
+            continue
+        without_effect = {item.key for item in unused.check(scenario)}
+        if without_effect.isdisjoint(f"node.{key}" for key in variant.node):
+            yield variant
+
+
+def _mean(group: RunGroup, key: str) -> float:
+    return estimate(group.values(key).values()).mean
+
+
+def _default_metric(baselines: Sequence[RunGroup]) -> str:
+    has_losses = any(_mean(one, "avoidable_losses") >= MIN_LOST_SHARE * _mean(one, "expected_all") for one in baselines)
+    has_times = all(one.values("interruption_time") for one in baselines)
+    return "interruption_time" if has_times and not has_losses else "ratio_all"
+
+
+def _avoidable_shares(baseline: RunGroup, metric: str) -> dict[str, float]:
+    """Return each part's share of the avoidable losses, or of the delay unless the metric is a delivery ratio."""
+    quantity = "lost" if metric in DELIVERY_METRICS else "delay"
+    means = {part: _mean(baseline, f"budget_{quantity}_{part}") for part in PARTS if part != "unavoidable"}
+    costs = {part: mean for part, mean in means.items() if mean > 0}
+    return {part: cost / sum(costs.values()) for part, cost in costs.items()}
+
+
+def _describe(variant: Variant) -> str:
+    values = ", ".join(f"{key} = {config.as_text(value)}" for key, value in variant.node.items())
+    aim = f" (aims at {', '.join(variant.parts)})" if variant.parts else ""
+    return f"  {variant.label}: {values}{aim}"

@@ -1,0 +1,135 @@
+"""`advise`: the variants that it chooses, and their ranking."""
+
+from pathlib import Path
+
+import pytest
+
+import roamcast
+from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.experiments.studies import advice, engine, variants
+from roamcast.topologies.scenario import study
+from tests.support.command import here
+from tests.support.inputs.study import run_in_turn
+
+# The upper relay crashes, and OLSR waits for missing hellos before it takes the lower way.
+RELAY = """
+run = { duration = 42, warm_up = 22, deadline = 2, grace = 1 }
+hosts.count = 5
+mobility = { model = "static", positions = [[0, 0], [90, 40], [180, 0], [45, -80], [135, -80]] }
+radio.range = 100
+node = { strategy = "olsr", olsr_link_reports = false }
+workload.flows = { pairs = [[0, 2]], at = 20, every = 0.25 }
+faults = [{ at = 28, host = 1, action = "crash" }]
+"""
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("advice")
+    (folder / "relay.toml").write_text(RELAY)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(engine, "run_all", run_in_turn)
+        patch.chdir(folder)
+        yield folder
+
+
+@pytest.fixture(scope="module")
+def results(folder):
+    return roamcast.advise("relay.toml", seeds="1-2")
+
+
+def chosen(name, parts=(), **node):
+    draft = advice.Draft.read(Path(name), {"node": node}).with_seeds("1")
+    return {variant.label: variant.node for variant in advice.suitable_variants(draft, set(parts))}
+
+
+def test_the_remedies_of_the_largest_part_are_tried_and_ranked(results):
+    ranked = results.ranking.differences().query("key == 'ratio_all'")
+    assert set(ranked["and"]) == {"quicker hellos", "link reports", "default strategy", "shortest paths"}
+    assert list(ranked["difference"]) == sorted(ranked["difference"], reverse=True)
+    assert ranked["and"].iloc[-1] == "quicker hellos"
+    assert ranked["difference"].min() > 0
+    assert "Of the avoidable losses, the largest part is detection" in str(results)
+    assert (results.outcome.reused, results.outcome.done) == (2, 8)
+
+
+def test_it_writes_an_ordinary_study_with_the_same_verdicts(results, folder):
+    def verdicts(report):
+        return report.differences().set_index(["and", "key"])[["p_holm", "verdict"]].sort_index()
+
+    assert verdicts(roamcast.load(folder / "studies/relay-advice").compare()).equals(verdicts(results.ranking))
+    assert 'id="budget"' in results.report.read_text()
+
+
+def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, folder):
+    (folder / "own.toml").write_text(
+        'base = "relay.toml"\nseeds = "1-2"\n[[settings]]\nlabel = "mine"\n'
+        '[[settings]]\nlabel = "default"\nnode.strategy = "adaptive"\n'
+        '[[settings]]\nlabel = "reports"\nnode.olsr_link_reports = true\n'
+    )
+    again = here("advise", "relay.toml", "--seeds", "1-2", cwd=folder)
+    assert "0 runs done; 10 results reused" in again.stdout
+    assert "link reports: olsr_link_reports = true (aims at detection)" in again.stdout
+    own = here("advise", "own.toml", "--metric", "latency_mean", "--seeds", "1", cwd=folder).stdout
+    assert own.index("\nreports ") < own.index("\ndefault ")
+    assert "Variants" not in own
+    assert (folder / "studies/own/report.html").is_file()
+
+
+def test_time_ranks_the_variants_if_nothing_was_lost(folder):
+    (folder / "tree.toml").write_text(
+        'base = "relay.toml"\nnode.strategy = "subscription"\n[[settings]]\n[[settings]]\nnode.hello_interval = 2\n'
+    )
+    results = roamcast.advise("tree.toml", seeds=[1])
+    assert results.metric == "interruption_time"
+    assert "Of the avoidable delay" in str(results)
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--metric", "repairs"], '--metric: found "repairs"; give one of ratio,'),
+        (["--seeds", "9-1"], "runs backwards"),
+        (["--set", "node.helo=1"], "node.helo"),
+        (["--set", "middleware.system=mqtt", "--set", "run.world=netns"], "[[settings]]"),
+    ],
+)
+def test_a_mistake_is_refused_before_any_run(tmp_path, options, message):
+    done = here("advise", "chain-5", *options, cwd=tmp_path)
+    assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert message in done.stderr
+
+
+def test_only_variants_with_an_effect_are_chosen():
+    assert list(chosen("chain-5", ["search"], strategy="aodv")) == [
+        "wider first request",
+        "default strategy",
+        "shortest paths",
+    ]
+    assert "quicker beacons" not in chosen("chain-5", ["detection"], strategy="flood")
+    assert "no handoff" not in chosen("chain-5")
+    assert "no repair" not in chosen("chain-5", repair=False)
+
+
+def test_a_remedy_scales_the_scenarios_own_value_and_a_switch_keeps_its_strategy():
+    found = chosen("park-12", ["detection"], hello_interval=3)
+    assert found["quicker beacons"] == {"hello_interval": 1.5}
+    assert found["no repair"] == {"repair": False, "strategy": "adaptive"}
+
+
+def test_every_remedy_suits_some_strategy():
+    offered = set()
+    suitable = set()
+    for strategy in ("subscription", "aodv", "olsr", "odmrp"):
+        draft = advice.Draft.read(Path("chain-5"), {"node.strategy": strategy}).with_seeds("1")
+        offered |= {one.label for one in variants.candidates(draft.build().settings[0].scenario, PARTS)}
+        suitable |= {one.label for one in advice.suitable_variants(draft, set(PARTS))}
+    assert offered - suitable == {"no handoff", "link reports"}  # there are no clients, and it is the default
+
+
+def test_the_study_contributions_has_the_switches():
+    draft = advice.Draft.read(Path("contributions"))
+    del draft.tables["settings"]
+    switches = [one for one in advice.suitable_variants(draft, set()) if one in variants.SWITCHES]
+    ours = [setting.scenario for setting in draft.build(switches).settings]
+    assert ours == [setting.scenario for setting in study.load("contributions").settings]
