@@ -46,13 +46,14 @@ class Periodic(Reconciler):
         return self._interval - since_refresh
 
     def _release(self, link: LinkId) -> None:
-        self._schedule_repetition(link)
+        self.schedule_repetition(link)
         self._routing.release(link)
 
-    def _schedule_repetition(self, link: LinkId) -> None:
+    def schedule_repetition(self, link: LinkId) -> None:
+        """Send the link's subscriptions again after one interval."""
         self._timers[link] = self._env.call_later(self._interval, lambda: self._repeat(link))
 
     def _repeat(self, link: LinkId) -> None:
-        self._schedule_repetition(link)
+        self.schedule_repetition(link)
         if any(self._routing.is_needed(link, key) for key in self._table.hashes()):
             self._routing.send_snapshot(link)

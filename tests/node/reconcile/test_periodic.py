@@ -18,10 +18,10 @@ class Ending(Periodic):
 
     rounds = 20
 
-    def _schedule_repetition(self, link):
+    def schedule_repetition(self, link):
         self.rounds -= 1
         if self.rounds > 0:
-            super()._schedule_repetition(link)
+            super().schedule_repetition(link)
 
 
 def knows_the_subscriber(world, node):
