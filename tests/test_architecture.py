@@ -176,6 +176,9 @@ def test_no_module_uses_the_private_names_of_others():
     paths = [path for package in PACKAGES for path in modules(package)]
     known = set().union(*(private_names(found) for path in paths for found in classes(path)))
     known.discard("_actions")  # also argparse's only list of a parser's options
+    # The node's side of a part, which is private only to keep it from plug-ins and their reference.
+    known -= {f"_attach_{name}" for name in ("services", "tree", "sessions", "device")}
+    known -= {"_record_declarations", "_beacon_envelopes"}
     wrong = []
     for path in paths:
         own = set().union(*map(private_names, classes(path)))
