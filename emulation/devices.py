@@ -7,7 +7,7 @@ from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.endpoint import Decode
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.environment import Environment
 
 

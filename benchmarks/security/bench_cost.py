@@ -44,8 +44,8 @@ def timed(action: Callable[[wire.Event], object], events: list[wire.Event]) -> t
 def event_row(payload: int) -> list[str]:
     publisher, receiver = (one.signatures for one in RadioWorld(2, secret="emulated", signatures=True).brokers.values())
     events = [wire.Event(0, 1, n, n / 7, 1, {"kind": "temp", "value": 31}, bytes(payload)) for n in range(EVENTS)]
-    signing, signed = timed(publisher.sign, events)
-    checks = [timed(lambda event: receiver.verify(event, 0), signed) for _ in range(2)]
+    signing, signed = timed(publisher.published, events)
+    checks = [timed(lambda event: receiver.admits(event, 0), signed) for _ in range(2)]
     if not all(all(verdicts) for _, verdicts in checks):
         sys.exit("a true event was rejected")
     sizes = " → ".join(f"{len(wire.encode_message(some[-1])):,}" for some in (events, signed))

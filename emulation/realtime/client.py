@@ -9,7 +9,7 @@ from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.storage.memory import Disk
 from roamcast.topologies.scenario.inputs.churn import Spans

@@ -1,4 +1,1 @@
-"""The broker, which assembles the protocols of the other packages and serves the clients.
-
-Start with broker.py, and then core.py, which builds the protocols that the settings select.
-"""
+"""The broker as hosts run it: broker.py joins the core and the layers, and plugins.py checks the parts of plug-ins."""

@@ -14,11 +14,12 @@ from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core.link.auth import signing
 from roamcast.node.core.parts.part import Part
-from roamcast.node.core.roaming.device import TOKEN_BYTES, Device
+from roamcast.node.core.roaming.device import TOKEN_BYTES
 from roamcast.node.core.routing.constructor import signature, takes_context
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.tree_strategy import TreeStrategy
+from roamcast.node.device import Device
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
 from roamcast.node.reconcile import Reconciler

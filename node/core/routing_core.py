@@ -1,16 +1,14 @@
 """The routing core: the protocols above the link layer, and the notifications between them.
 
-This is the mediator of cugola-murphy-picco-mobile-environment, section 6. `Broker` runs the core on the radio's link
+This is the mediator of cugola-murphy-picco-mobile-environment, section 6. A broker runs the core on the radio's link
 layer. The papers' simulators and the tests' oracles run the same class on ideal links.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
-from roamcast.node import gossip, reconcile, wire
+from roamcast.node import wire
 from roamcast.node.config import implementations
 from roamcast.node.core.base.component import Component, LinkHandlers, RoutedHandlers
 from roamcast.node.core.base.event_cache import EventCache
@@ -22,6 +20,7 @@ from roamcast.node.core.base.interfaces import (
     SourceRouting,
     TreeListener,
 )
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
@@ -33,37 +32,30 @@ from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices, Part
+from roamcast.node.core.routing import recovery
 from roamcast.node.core.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.constructor import create_strategy
 from roamcast.node.core.routing.duplicates import SeenEvents
 from roamcast.node.core.routing.location import LocationForwarding
-from roamcast.node.core.routing.strategy import Context, EventObserver, Strategy
+from roamcast.node.core.routing.reconciler import NEW_ENDS, LinksOnly, Reconciler, Routing
+from roamcast.node.core.routing.reconciler import Context as ReconcilerContext
+from roamcast.node.core.routing.recovery import Recovery
+from roamcast.node.core.routing.strategy import Context, Strategy
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.core.routing.tree_strategy import TreeStrategy
-from roamcast.node.layers.backfill import Backfill
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.reconcile import Reconciler, Routing
-from roamcast.node.reconcile.periodic import Periodic
-from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.wire.events import AnyEvent, id_of, key_of
 
-if TYPE_CHECKING:
-    from roamcast.node.gossip.base import Gossip
-
 type StrategyFactory = Callable[[Context], Strategy]
-type ReconcilerFactory = Callable[[reconcile.Context[Routing]], Reconciler]
+type ReconcilerFactory = Callable[[ReconcilerContext[Routing]], Reconciler]
 
 # The replaceable components, by their names in schema/config.toml.
 STRATEGIES: Mapping[str, StrategyFactory] = implementations("strategy")
 RECONCILERS: Mapping[str, ReconcilerFactory] = implementations("reconcile")
-RECOVERIES: Mapping[str, Callable[[gossip.Context], Gossip]] = implementations("recovery")
+RECOVERIES: Mapping[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")
 OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
-
-
-def _ignore_event(event: AnyEvent, published_at: float | None, published_here: bool) -> None:
-    pass
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -77,7 +69,7 @@ class RoutingCore:
         table, seen: Replace the subscription table and the duplicate filter.
         strategy, reconciler: Replace the classes that the settings select, for variants of an algorithm.
         exchanges: Support planned exchanges even if no setting needs them, because the caller requests its own.
-        drain_links: Support the exchanges of a planned stop. Unless `order` applies, they keep FIFO order.
+        exchanges_links: Support the exchanges of a layer, such as a planned stop. They keep FIFO order by default.
 
     The other arguments are passed to the strategy; see `routing.strategy.Context`.
     """
@@ -95,7 +87,7 @@ class RoutingCore:
         strategy: StrategyFactory | None = None,
         reconciler: ReconcilerFactory | None = None,
         exchanges: bool = False,
-        drain_links: bool = False,
+        exchanges_links: bool = False,
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
@@ -103,14 +95,12 @@ class RoutingCore:
         is_busy: Callable[[], bool] = lambda: False,
         signal: Callable[[NodeId], float | None] = lambda node: None,
         parts: PartHost | None = None,
-        observe: EventObserver = _ignore_event,
     ) -> None:
         config = endpoint.config
         self._endpoint = endpoint
         self._channels = channels
         self._source_router = source_router
         self._delivery = delivery
-        self._observe = observe
         self._committed_links: dict[LinkId, None] = {}  # unlike the routing's, without an exchange's planned link
         self.features = config.features()
         self.table = SubscriptionTable() if table is None else table
@@ -124,11 +114,11 @@ class RoutingCore:
 
         uses_order = exchanges or "exchanges" in self.features
         order = "fifo" if config.order == "none" and not uses_order else config.order
-        interceptor = Interceptor(channels) if uses_order or drain_links else None
+        interceptor = Interceptor(channels) if uses_order or exchanges_links else None
         if budget is None:  # ideal links share no channel
             monitor = CongestionMonitor(config.data_rate, routed=True)
             budget = RecoveryBudget(endpoint, ChannelLoad(endpoint, Neighborhood(), monitor))
-        ctx = Context(
+        self.context = ctx = Context(
             endpoint=endpoint,
             channels=interceptor or channels,
             tree=self.tree,
@@ -137,7 +127,6 @@ class RoutingCore:
             seen=self.seen,
             store=self.store,
             recovery=self.recovery,
-            create_backfill=partial(Backfill, endpoint.env, self.store, budget),
             budget=budget,
             record_events=record_events,
             neighbors=neighbors,
@@ -147,7 +136,6 @@ class RoutingCore:
             has_room=channels.accepts_control,
             is_busy=is_busy,
             announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
-            observe=observe,
         )
         self.routing = (strategy or self._selected_strategy())(ctx)
         # Without a tree, this is a null object that never gets a link.
@@ -165,11 +153,11 @@ class RoutingCore:
         self.add(self.routing, self.parts, self.tree, self.reconciler, self.recovery)
 
     # ---- construction ----------------------------------------------------------------------------------------------
-    def _create_recovery(self) -> Gossip | None:
+    def _create_recovery(self) -> Recovery | None:
         name = self._endpoint.config.recovery
         if name == "none":
             return None
-        ctx = gossip.Context(
+        ctx = recovery.Context(
             endpoint=self._endpoint,
             channels=self._channels,
             source_router=self._source_router,
@@ -204,7 +192,7 @@ class RoutingCore:
         return Exchange(ctx)
 
     def _create_reconciler(self, variant: ReconcilerFactory | None) -> Reconciler:
-        ctx = reconcile.Context(
+        ctx = ReconcilerContext(
             endpoint=self._endpoint,
             channels=self._channels,
             source_router=self._source_router,
@@ -212,11 +200,10 @@ class RoutingCore:
             table=self.tree_routing.table,
         )
         if "tables" not in self.features or not isinstance(self.tree_routing, SubscriptionForwarding):
-            return Strawman(ctx)  # only adds and removes links
-        name = self._endpoint.config.reconcile
-        create = variant or (Periodic if name == "none" else RECONCILERS[name])
+            return LinksOnly(self.tree_routing)
+        create = variant or RECONCILERS[self._endpoint.config.reconcile]
         if Part not in getattr(create, "__mro__", ()):
-            return create(cast("reconcile.Context[Routing]", ctx))
+            return create(cast("ReconcilerContext[Routing]", ctx))
         reconciler = self.parts.allocate(create, "reconcile")
         reconciler.__init__(ctx)
         return cast(Reconciler, reconciler)
@@ -240,6 +227,8 @@ class RoutingCore:
                 self.components.append(component)
                 self.link_handlers.update(component.link_handlers)
                 self.routed_handlers.update(component.routed_handlers)
+            if isinstance(component, Layer):
+                self._endpoint.layers.add(component)
 
     def start(self, discovery: Component | None = None) -> None:
         """Start all components. Neighbor `discovery` starts right after the parts, which add to the beacons."""
@@ -313,7 +302,7 @@ class RoutingCore:
             path=None if path is None else list(path),
             role=role,
         )
-        if role in reconcile.NEW_ENDS and path is not None:  # without a path, the link may lead into another tree
+        if role in NEW_ENDS and path is not None:  # without a path, the link may lead into another tree
             self.tree_routing.note_repair(new)
         self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 
@@ -340,6 +329,6 @@ class RoutingCore:
 
     # ---- RecoveryDelivery ------------------------------------------------------------------------------------------
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
-        self._observe(event, published_at, False)
+        self.routing.notify_layers(event, published_at, False)
         _, clients = self.routing.table.match(event.attributes)
         return sum(self._delivery.deliver(client, event, published_at) for client in clients)

@@ -7,11 +7,10 @@ prevents loops and leads replies back. A round with an empty digest sends nothin
 from random import Random
 
 from roamcast.node import schema, wire
-from roamcast.node.core.base.component import Component
 from roamcast.node.core.routing.duplicates import RecoveredEvents, SeenEvents
+from roamcast.node.core.routing.recovery import Context, Recovery
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
-from roamcast.node.gossip import Context
 from roamcast.node.gossip.cache import Cache
 from roamcast.node.gossip.digest import Digest, too_large
 from roamcast.node.gossip.lost import Loss
@@ -49,7 +48,7 @@ class GossipInterval:
         return was_longer
 
 
-class Gossip(Component):
+class Gossip(Recovery):
     """Implements `Recovery`. A subclass adds `start_round`, `_resolve_loss` and its message handlers."""
 
     def __init__(self, ctx: Context) -> None:

@@ -13,9 +13,9 @@ from collections.abc import Callable, Mapping
 
 from roamcast.node import schema, wire
 from roamcast.node.core.routing.duplicates import STALE_AFTER
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.gossip import Context
 from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent

@@ -16,11 +16,11 @@ from typing import NamedTuple, cast
 
 from roamcast.node import wire
 from roamcast.node.core.base.component import LinkHandlers
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.core.routing.table import FilterHash, batches, digest_of
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.node.gossip import Context
 from roamcast.node.types import LinkId
 
 LEASE = 300  # s

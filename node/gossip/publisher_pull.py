@@ -5,7 +5,7 @@ an event replies, and removes it from the digest.
 """
 
 from roamcast.node import wire
-from roamcast.node.gossip import Context
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.gossip.digest import pack, unpack
 from roamcast.node.gossip.pull import Pull
 from roamcast.node.types import NodeId, Route, route_index

@@ -5,8 +5,8 @@ the lost buffer. The next gossip round requests them together (the paper's footn
 """
 
 from roamcast.node import wire
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.filters import Filter
-from roamcast.node.gossip import Context
 from roamcast.node.gossip.base import MAX_ROUTE, Gossip
 from roamcast.node.gossip.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
 from roamcast.node.gossip.covered import CoveredPatterns

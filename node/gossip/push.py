@@ -4,7 +4,7 @@ Source: costa-epidemic-reliability, section 4.1 and figure 2.
 """
 
 from roamcast.node import wire
-from roamcast.node.gossip import Context
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.gossip.base import Gossip
 from roamcast.node.gossip.digest import Digest, pack, select, unpack
 from roamcast.node.gossip.lost import MAX_LOSSES, Loss

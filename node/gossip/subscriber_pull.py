@@ -5,7 +5,7 @@ it has sent from the digest. Otherwise every cache on the route would send them 
 """
 
 from roamcast.node import wire
-from roamcast.node.gossip import Context
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.gossip.digest import pack, unpack
 from roamcast.node.gossip.pull import Pull
 from roamcast.node.types import LinkId

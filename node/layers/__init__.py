@@ -1,10 +1,12 @@
-"""The protocols that bring the events which the routing has missed. Each covers another cause of loss.
+"""Our additions to the papers. Each is a `Layer` (core/base/layer.py), and broker/broker.py lists them.
 
-- backfill.py: a tree link was broken.
-- overhearing.py: the tree is slow to bring an event that the radio has already heard.
-- carry/: no path ever connects the publisher and the subscriber.
-- durable/: a subscriber needs every event, in order, whatever the cause.
-- gossip/: links lose events, as in costa-epidemic-reliability.
+    backfill           resends the events that a broken tree link has missed
+    overhearing        delivers an event that the radio has heard, if the tree is slow to bring it
+    carry/             carries events to where no path leads, and keeps retained values
+    durable/           brings a subscriber every event, in order, from the publisher's log
+    make_before_break  exchanges a fading tree link while it still works
+    planned_stop/      moves a stopping broker's links and sessions to its neighbors
+    signatures         signs and verifies events
 
-Several protocols may bring the same event. node/core/delivery.py decides which copy reaches a client.
+Several layers may bring the same event. core/delivery.py decides which copy reaches a client.
 """

@@ -10,15 +10,19 @@ The peer has seen most of these events, so a broker offers their ids first, as i
 
 import math
 from collections import deque
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Final
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base.event_cache import CachedEvent, EventCache
-from roamcast.node.core.base.interfaces import Channels, EventTest, ForwardEvent
+from roamcast.node.core.base.interfaces import Channels
+from roamcast.node.core.base.layer import EventTest, Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.routing.propagation import PropagatingStrategy
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter, Index
+from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, id_text
 
@@ -89,8 +93,8 @@ class _Transfer:
         self.since = math.inf  # s, the earliest time that the peer has asked for since its last answer
 
 
-class Backfill:
-    """Offers the ids of cached events in batches, and sends the requested events with `forward`. A `BackfillSender`.
+class Backfill(Layer):
+    """Offers the ids of cached events in batches, and sends the requested events with `forward`.
 
     Each offer follows the events of the previous one through the channel, so one batch at most waits there.
     Events that leave the cache while they wait are dropped, and counted in the record `backfilled`.
@@ -103,8 +107,9 @@ class Backfill:
         budget: RecoveryBudget,
         channels: Channels,
         window: float,
-        forward: ForwardEvent,
+        forward: Callable[[AnyEvent, LinkId, float], object],
     ) -> None:
+        super().__init__()
         self._env = env
         self._channels = channels
         self._recent = RecentEvents(window, store)
@@ -112,12 +117,19 @@ class Backfill:
         self._budget = budget
         self._due: dict[LinkId, None] = {}  # the links whose next offer waits for the budget
         self._links: dict[LinkId, _Transfer] = {}
+        self.link_handlers = {wire.EventRequest: self.request_received}
 
-    def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
+    def forwarding(
+        self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]
+    ) -> None:
+        if has_hop_limit(event.attributes):
+            return
         now = self._env.now()
         self._recent.add(event, now, now if published_at is None else published_at, in_link, links)
 
-    def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
+    def link_missed(
+        self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
+    ) -> None:
         transfer = self._links.setdefault(link, _Transfer())
         if missed := self._recent.missed(link, filters, since, only):
             transfer.waiting.extend(missed)
@@ -128,6 +140,7 @@ class Backfill:
             self._offer_soon(link, transfer)
 
     def request_received(self, link: LinkId, message: wire.EventRequest) -> None:
+        """Send the requested events, and offer the next batch."""
         if (transfer := self._links.get(link)) is None:
             return
         wanted = [entry for index, entry in enumerate(transfer.offered) if message.wanted >> index & 1]
@@ -136,15 +149,16 @@ class Backfill:
         transfer.since = math.inf
         self._record(link, wanted, 0)
         for entry in wanted:
-            self._forward(entry.event, None, [link], entry.published_at)
+            self._forward(entry.event, link, entry.published_at)
         if wanted:
             self._budget.charge(self._budget.load.unicast_airtime(sum([entry.size for entry in wanted])))
         self._offer_soon(link, transfer)
 
-    def is_pending(self, link: LinkId) -> bool:
+    def has_backlog(self, link: LinkId) -> bool:
         return link in self._links and bool(self._links[link].offered or self._links[link].waiting)
 
-    def remove_link(self, link: LinkId) -> None:
+    def link_removed(self, link: LinkId) -> None:
+        """Drop the waiting events. The link's replacement will request them again."""
         self._recent.store.remove_link(link)
         self._due.pop(link, None)
         if (transfer := self._links.pop(link, None)) is not None:
@@ -192,3 +206,12 @@ class Backfill:
             self._env.record(
                 "backfilled", link=str(link), events=[id_text(entry.event) for entry in batch], skipped=dropped
             )
+
+
+def create_backfill(core: RoutingCore) -> Backfill | None:
+    """Return the layer for a routing core, or None if its strategy or its settings have no backfill."""
+    ctx = core.context
+    window = ctx.endpoint.config.backfill_window
+    if not window or not isinstance(core.routing, PropagatingStrategy):
+        return None
+    return Backfill(ctx.endpoint.env, ctx.store, ctx.budget, ctx.channels, window, core.routing.forward_late)

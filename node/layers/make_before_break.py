@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.core.base.component import Component
 from roamcast.node.core.base.interfaces import (
     Broadcaster,
     SourceRouting,
 )
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.quality import Quality, QualityEstimator
 from roamcast.node.core.overlay.exchange.spare_search import (
     MIN_QUALITY,
@@ -43,7 +43,7 @@ class _Backoff:
     delay: int = 1  # beacon intervals
 
 
-class MakeBeforeBreak(Component):
+class MakeBeforeBreak(Layer):
     """Monitors this node's tree links."""
 
     def __init__(

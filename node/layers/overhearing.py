@@ -7,10 +7,8 @@ so the routing is unaffected.
 
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
-from roamcast.node.core.base.interfaces import Delivery, LocalNode
-from roamcast.node.core.routing.duplicates import SeenEvents
-from roamcast.node.core.routing.local_clients import LocalClients
-from roamcast.node.layers.signatures import Signatures
+from roamcast.node.core.base.layer import Layer
+from roamcast.node.core.broker import BaseBroker
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import EventVersion, key_of, size_of, version_of
 from roamcast.node.wire.options import options_of
@@ -18,28 +16,21 @@ from roamcast.node.wire.options import options_of
 HOLD_TIME = 1.0  # seconds for which an overheard event waits for the tree's copy
 
 
-class Overhearing:
-    """Holds overheard events for local clients. `routed` is the routing's duplicate filter."""
+class Overhearing(Layer):
+    """Holds overheard events for local clients."""
 
-    def __init__(
-        self,
-        node: LocalNode,
-        routed: SeenEvents,
-        clients: LocalClients,
-        delivery: Delivery,
-        signatures: Signatures | None,
-    ) -> None:
-        self._env = node.env
-        self._limiter = node.limiter
-        self._routed = routed
-        self._clients = clients
-        self._delivery = delivery
-        self._signatures = signatures
+    def __init__(self, broker: BaseBroker) -> None:
+        super().__init__()
+        self._env = broker.endpoint.env
+        self._limiter = broker.endpoint.limiter
+        self._layers = broker.endpoint.layers
+        self._routed = broker.core.seen
+        self._clients = broker.clients
+        self._delivery = broker.delivery
         self._held: set[EventVersion] = set()
         self._held_bytes = 0
 
     def overheard(self, sender: NodeId, message: wire.Message) -> None:
-        """Handle a message that `sender` has addressed to other nodes."""
         now = self._env.now()
         event, age = (message.event, message.age) if type(message) is wire.Late else (message, 0)
         if type(event) is not wire.Event or not self._clients.has_subscriber(event.attributes, now):
@@ -48,7 +39,7 @@ class Overhearing:
             return
         if self._routed.has(*key_of(event)) or version_of(event) in self._held:
             return
-        if self._signatures is None or self._signatures.verify(message, sender):
+        if self._layers.admit(message, sender):
             self._hold(event, now - age / 1000)
 
     def _hold(self, event: wire.Event, published_at: float) -> None:

@@ -8,14 +8,12 @@ import math
 from hashlib import blake2s
 
 from roamcast.node import schema, wire
-from roamcast.node.config import NodeConfig
-from roamcast.node.core.base.interfaces import Radio
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.auth import signing
-from roamcast.node.core.link.auth.keys import Key, Keyring
+from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.core.link.auth.signing import SigningKeys
-from roamcast.node.environment import Runtime
-from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.core.link.endpoint import Endpoint
+from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
 from roamcast.node.wire.messages import CLASSES
@@ -36,23 +34,15 @@ _INNER_FIELD: dict[type[wire.Message], int] = {
 }
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
-class KeyedNode(Radio):
-    """A node with its current group keys, if any."""
-
-    def __init__(self, local: Peer, config: NodeConfig, env: Runtime, keys: Keyring | None) -> None:
-        super().__init__(local, config, env, keyed=keys is not None)
-        self.keys = keys
-
-
-class Signatures:
+class Signatures(Layer):
     """Signs and verifies events for a broker or device."""
 
-    def __init__(self, endpoint: KeyedNode, keys: SigningKeys | None) -> None:
+    def __init__(self, endpoint: Endpoint, keys: SigningKeys | None) -> None:
         """None selects emulated keys. Raises ValueError without a group key, PluginError without the library."""
         if endpoint.keys is None:
             raise ValueError("signatures: found true without a group key; give the node one")
         signing.require_library()
+        super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
         config = endpoint.config
@@ -67,14 +57,14 @@ class Signatures:
         self._sign = signing.signer(keys.private)
         self._verified: SeenSet[bytes] = SeenSet(MAX_VERIFIED)
 
-    def sign(self, event: wire.Event) -> wire.Event:
+    def published(self, event: wire.Event) -> wire.Event:
         """Return the event with this node's signature."""
         assert self._endpoint.keys is not None
         group = self._endpoint.keys.sending_key
         key_hint = bytes((group.number, signing.public_key(self._signing.private)[0]))
         return event._replace(signature=key_hint + self._sign(_signed_data(event, group, key_hint)))
 
-    def verify(self, message: wire.Message, previous_hop: NodeId) -> bool:
+    def admits(self, message: wire.Message, previous_hop: NodeId) -> bool:
         """Return False, and record the reason, if the message is or contains an event without a valid signature."""
         while (index := _INNER_FIELD.get(type(message))) is not None:
             message = message[index]
@@ -87,7 +77,7 @@ class Signatures:
                 self._env.record("event_rejected", **record_fields(message), received_from=previous_hop, reason=reason)
         return not reason
 
-    def clamp_publication_time(self, published_at: float) -> float:
+    def publication_time(self, published_at: float) -> float:
         """Return a late event's publication time (s), limited to the reach of backfill and recovery.
 
         The age is not signed. A forged one could hide the event from clients that seem to have subscribed later.

@@ -58,8 +58,8 @@ def test_other_nodes_still_accept_the_signature_of_a_stored_retained_value(archi
     keys = keyfile.read(tmp_path / "group.keys")
     signing = roster.read(1, tmp_path / "1.key", tmp_path / "roster")
     receiver = RadioWorld(1, make=partial(Broker, keys=keys, signing=signing), signatures=True).brokers[0]
-    assert receiver.signatures.verify(event, 1)
-    assert not receiver.signatures.verify(event._replace(payload=b"off"), 1)
+    assert receiver.signatures.admits(event, 1)
+    assert not receiver.signatures.admits(event._replace(payload=b"off"), 1)
 
 
 @each_format

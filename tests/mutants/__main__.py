@@ -25,7 +25,7 @@ DEFAULT_PATHS = (
     "node/repair",
     "node/handoff",
     "node/client",
-    "node/broker/broker.py",
+    "node/core/broker.py",
     "node/core/routing_core.py",
     "analysis/delivery",
 )

@@ -17,8 +17,8 @@ def test_the_features_are_those_of_all_selected_choices():
 
 
 def test_only_choices_with_a_class_have_an_implementation():
-    reconcilers = implementations("reconcile")
-    assert (reconcilers["timed"], "none" in reconcilers) == (Timed, False)
+    assert implementations("reconcile")["timed"] is Timed
+    assert "none" not in implementations("recovery")
 
 
 RATES = {"base_rate": 12e6, "data_rate": 54e6}

@@ -8,7 +8,7 @@ from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.sim.simulation import SimEnvironment, Simulation
 from roamcast.node.broker.broker import Broker
 from roamcast.node.broker.plugins import snapshots
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.schema import config, plugins
 from roamcast.topologies import Scenario
 

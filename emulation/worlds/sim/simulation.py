@@ -19,7 +19,7 @@ from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.environment import Environment
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import SendFailure

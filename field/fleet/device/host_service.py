@@ -31,7 +31,7 @@ from roamcast.errors import RoamcastError
 from roamcast.field.fleet.device import agent, player
 from roamcast.node.broker import plugins
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.host import daemon, print_status, startup
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.settings import Settings

@@ -8,16 +8,17 @@ The interfaces that serve each received datagram are base classes, because compi
 
 import math
 import random
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.component import Component
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter
 from roamcast.node.mypyc import mypyc_attr
-from roamcast.node.types import EventId, LinkId, NodeId, Peer, Route, SendFailure
+from roamcast.node.types import LinkId, NodeId, Peer, Route, SendFailure
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
@@ -45,6 +46,7 @@ class LocalNode:
         self.env = env
         self.limiter = RateLimiter(env)
         self.work = WorkQueue(env, self.limiter)
+        self.layers = Layers()
 
     def dropped(self, reason: str) -> None:
         """Count a received datagram or message that was rejected."""
@@ -300,65 +302,6 @@ class Delivery(Protocol):
         `published_at` is None unless the event is late. It then estimates the publication time (s, by this node's
         clock), and the client receives the event only if it was subscribed at that time.
         """
-
-
-type EventTest = Callable[[AnyEvent], bool]  # narrows a backfill beyond its filters
-type ForwardEvent = Callable[
-    [AnyEvent, None, list[LinkId], float], object
-]  # sends a late event, with its publication time
-
-
-class BackfillSender(Protocol):
-    """recovery/backfill.py, as the routing sees it. Times are in seconds."""
-
-    def add(self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]) -> None:
-        """Store an event that arrived over `in_link` and leaves over `links`. Only a late one has `published_at`."""
-
-    def start(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> None:
-        """Offer the matching events that arrived since `since` and have not crossed the link."""
-
-    def request_received(self, link: LinkId, message: wire.EventRequest) -> None:
-        """Send the requested events, and offer the next batch."""
-
-    def is_pending(self, link: LinkId) -> bool:
-        """Return whether events still wait to be sent over the link."""
-
-    def remove_link(self, link: LinkId) -> None:
-        """Drop a closed link's waiting events. Its replacement will request them again."""
-
-
-class Recovery(Protocol):
-    """An algorithm of recovery/gossip/. The routing notifies it of each event and each change of the table."""
-
-    def process_event(
-        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
-    ) -> tuple[AnyEvent, list[str]]:
-        """Cache a new event, and return the event to forward and those of its `clients` that still need it.
-
-        `in_link` is None for a local publication. `published_at` (s) is given only for late events.
-        """
-
-    def has_received(self, event_id: EventId, published_at: float | None = None) -> bool:
-        """Return whether the event has arrived over the tree or by gossip."""
-
-    def link_subscribed(self, link: LinkId, key: bytes) -> None:
-        """Note a table entry for a tree link that is new, or has just been unblocked."""
-
-    def link_unsubscribed(self, pattern: Filter) -> None:
-        """Note that a tree link's entry was removed. Other entries for the pattern may remain."""
-
-    def client_subscribed(self, key: bytes) -> None:
-        """Note a new table entry for a local client."""
-
-    def client_unsubscribed(self, key: bytes) -> None:
-        """Note that the pattern has lost its last local subscriber."""
-
-
-class RecoveryDelivery(Protocol):
-    """Local clients and sessions, as recovery sees them."""
-
-    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
-        """Deliver to the clients that are subscribed and were so at `published_at` (s). Return their number."""
 
 
 # ---- listeners, which Broker and RoutingCore implement -------------------------------------------------------------

@@ -9,6 +9,7 @@ from typing import Final
 
 from roamcast.node import __version__, wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import Radio
 from roamcast.node.core.link.airtime import broadcast_cost, unicast_cost
 from roamcast.node.core.link.auth.challenge import Challenges
 from roamcast.node.core.link.auth.keys import Keyring
@@ -17,7 +18,6 @@ from roamcast.node.core.link.handshake_budget import HandshakeBudget
 from roamcast.node.core.link.time_scale import ScaledEnvironment, scaled_config
 from roamcast.node.core.link.traffic import Traffic
 from roamcast.node.environment import Environment
-from roamcast.node.layers.signatures import KeyedNode
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.schema.encryption import SALT_BYTES
 from roamcast.node.types import Epoch, NodeId, Peer, SendFailure
@@ -39,7 +39,7 @@ type AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counte
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Endpoint(KeyedNode):
+class Endpoint(Radio):
     """Sends and receives the datagrams of one incarnation of a node, between `start` and `stop`."""
 
     def __init__(
@@ -60,7 +60,8 @@ class Endpoint(KeyedNode):
         """
         if config.time_scale != 1:
             config, env = scaled_config(config), ScaledEnvironment(env, config.time_scale)
-        super().__init__(Peer(node, epoch), config, env, keys or Keyring.from_passphrase(config.secret))
+        self.keys = keys or Keyring.from_passphrase(config.secret)
+        super().__init__(Peer(node, epoch), config, env, keyed=self.keys is not None)
         self._env = env
         self.traffic = Traffic(config, env)
         self.fallback = RateFallback(config, env)

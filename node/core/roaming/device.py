@@ -1,25 +1,22 @@
-"""The device's side of moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4).
+"""The device's side of moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4)."""
 
-Like `Broker`, a `Device` does no I/O and has the same inputs, so it runs in every world.
-"""
-
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import auto
 from typing import Any, cast
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig, implementations
-from roamcast.node.core.base.component import HopHandlers
+from roamcast.node.core.base.component import HopHandlers, LinkHandlers
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import Neighborhood
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.auth.keys import Keyring
-from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.endpoint import Decode, Endpoint
-from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.reliable.channels import ChannelManager
+from roamcast.node.core.node import Node
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.broker_selection import BrokerSelector
@@ -28,29 +25,21 @@ from roamcast.node.core.roaming.previous_brokers import PreviousBroker
 from roamcast.node.core.roaming.selection_part import BrokerSelection, DeviceTransport
 from roamcast.node.core.roaming.solicitation import Solicitor
 from roamcast.node.core.roaming.uplink import Uplink
-from roamcast.node.core.routing.local_clients import Deliver, LocalClients
+from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.restart_filter import RestartFilter
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.filters.location.geometry import Position
-from roamcast.node.layers.durable.claim import Claim
-from roamcast.node.layers.durable.participant import DurableParticipant, Message
-from roamcast.node.layers.durable.subscriber import OnUpdate
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.schema.plugins import PluginCrash
-from roamcast.node.storage import Committed
-from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
+from roamcast.node.types import Epoch, LinkId, NodeId, Peer, Route
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import record_fields, unwrap_event
-from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
 TOKEN_BYTES = 16
 MAX_PREVIOUS_BROKERS = 8
 ATTACH_TIMEOUTS = (0.05, 0.1, 0.2, 0.4)  # s, for each transmission
 MOVE_OUT_TIMEOUTS = (0.05, 0.1, 0.1)
 CHOICE_DELAY = 0.02  # Seconds for which a device without a broker waits for further answers after the first.
-STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
-STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
 
 
 class Phase(State):
@@ -103,8 +92,8 @@ class Attachment:
         return self.phase in (Phase.ATTACHED, Phase.SERVED)
 
 
-class Device:
-    """One incarnation of a device. It has the inputs of `Broker`, plus `move_out`, `move_in` and `link_up`."""
+class BaseDevice(Node):
+    """A device without layers. It has the inputs of a broker, plus `move_out`, `move_in` and `link_up`."""
 
     def __init__(
         self,
@@ -112,13 +101,12 @@ class Device:
         epoch: Epoch,
         config: NodeConfig,
         env: Environment,
-        decode: Decode = wire.decode,
-        token: bytes = b"",
-        keys: Keyring | None = None,
-        signing: SigningKeys | None = None,
+        decode: Decode,
+        token: bytes,
+        keys: Keyring | None,
     ) -> None:
         """`token` is the session token: 16 random bytes, kept across restarts, that tell two devices with the same id
-        apart. It is not a secret. Raises ValueError for another length. `keys` and `signing` are as for a broker."""
+        apart. It is not a secret. Raises ValueError for another length."""
         if len(token) != TOKEN_BYTES:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
@@ -130,27 +118,11 @@ class Device:
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
         monitor = CongestionMonitor(self.endpoint.config.data_rate)
-        load = ChannelLoad(self.endpoint, Neighborhood(), monitor)
+        self.load = load = ChannelLoad(self.endpoint, Neighborhood(), monitor)
         self.links = ChannelManager(self.endpoint, Neighborhood(), self, monitor)
         self.uplink = Uplink(self.endpoint, self.links, self)
-        self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         self.database = Database(env, node)
-        self.clients = LocalClients(
-            self.endpoint,
-            self.uplink,
-            signer=self.signatures,
-            restart_filter=RestartFilter(self.endpoint, self.database),
-            log_event=self._log_event,
-        )
-        self.durable = DurableParticipant(
-            self.endpoint,
-            self.database,
-            self.clients,
-            self.signatures,
-            self._send_to_broker,
-            RecoveryBudget(self.endpoint, load),
-            is_relay=False,
-        )
+        self.clients = LocalClients(self.endpoint, self.uplink, None, RestartFilter(self.endpoint, self.database))
         self.on_denied: Callable[[str, Filter], object] = lambda client, subscription: None  # set by the host
         self._selector = BrokerSelector(self.endpoint)
         self._solicitor = Solicitor(self.endpoint, lambda: self._selector.has_alternative(self.broker))
@@ -189,19 +161,22 @@ class Device:
             wire.Attached: self._on_attached,
             wire.MovedOut: self._on_moved_out,
             wire.Served: self._on_served,
-            wire.Heartbeat: self._on_durable_message,
-            wire.DurableFilters: self._on_durable_message,
         }
+        self._layer_handlers: LinkHandlers = {}
         self._link_handlers: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._on_ready,
             wire.Settled: self._on_settled,
             wire.MoveOn: self._on_move_on,
             wire.Denied: lambda attachment, message: self.denied(message.filters),
             wire.HandOut: self._on_hand_out,
-            wire.Heartbeat: lambda attachment, message: self.durable.greeting_received(message),
-            wire.LogRequest: self._on_durable_message,
-            wire.LogReply: self._on_durable_message,
         }
+
+    def install(self, *layers: Layer | None) -> None:
+        """Add the layers. None stands for one that is turned off."""
+        for layer in filter(None, layers):
+            self.endpoint.layers.add(layer)
+            self._hop_handlers.update(layer.hop_handlers)
+            self._layer_handlers.update(layer.device_handlers)
 
     def _create_selection(self) -> BrokerSelection:
         selection = self.parts.allocate(implementations("broker_selection")[self.config.broker_selection], "handoff")
@@ -218,19 +193,6 @@ class Device:
         self.parts.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 
-    def drain(self, done: Callable[[], object]) -> None:
-        """Call `done` once durable subscribers have fetched from the log: at once, or within `STOP_DEADLINE`."""
-        deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
-
-        def poll() -> None:
-            if self.broker is not None and self.durable.is_needed() and self.env.now() + STOP_POLL_INTERVAL < deadline:
-                self.env.call_later(STOP_POLL_INTERVAL, poll)
-            else:
-                done()
-
-        self.durable.prepare_stop()
-        poll()
-
     def stop(self) -> None:
         """Shut down, and notify the broker that the device will not return."""
         if not self.endpoint.running:
@@ -242,19 +204,10 @@ class Device:
         self.database.close()
         self.endpoint.stop()
 
-    def flush_records(self) -> None:
-        self.endpoint.flush_records()
-
-    def when_committed(self, done: Committed) -> None:
-        self.database.when_committed(done)
-
     def set_position(self, position: Position) -> None:
         self.clients.locator.update(position)
         if (point := self.clients.locator.point) is not None:
             self.parts.position_changed(*point)
-
-    def rekey(self, keys: Keyring) -> None:
-        self.endpoint.rekey(keys)
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """Handle a datagram, and return whether it was accepted. Messages between brokers are ignored."""
@@ -284,43 +237,6 @@ class Device:
     def is_established(self, node: NodeId) -> bool:
         """Return whether the device is attached or attaching to this node."""
         return self._attachment is not None and self._attachment.broker.node == node
-
-    def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Register a local client. `LocalClients` documents the client operations and their errors."""
-        self.clients.attach(client, deliver, recovered)
-
-    def detach(self, client: str) -> None:
-        self.clients.detach(client)
-        self.durable.detach(client)
-
-    def resume(self, client: str, on_update: OnUpdate, max_wait: float | None = None) -> None:
-        self.durable.resume(client, on_update, max_wait)
-
-    def seek(self, client: str, cursor: str) -> None:
-        self.durable.seek(client, cursor)
-
-    def claim(self, client: str, subscription: Filter | str, claim: Claim) -> Claim:
-        return self.durable.claim(client, subscription, claim)
-
-    def grant(self, client: str, credit: float) -> None:
-        self.durable.subscriber(client).grant(credit)
-
-    def subscribe(self, client: str, subscription: Filter | str, start: float | None = None) -> Filter:
-        return self.clients.subscribe(client, subscription, start)
-
-    def unsubscribe(self, client: str, subscription: Filter | str) -> None:
-        self.clients.unsubscribe(client, subscription)
-
-    def advertise(self, client: str, advertisement: Filter | str) -> Filter:
-        return self.clients.advertise(client, advertisement)
-
-    def unadvertise(self, client: str, advertisement: Filter | str) -> bool:
-        return self.clients.unadvertise(client, advertisement)
-
-    def publish(
-        self, client: str, attributes: Mapping[str, object], payload: bytes = b"", options: EventOptions = NO_OPTIONS
-    ) -> EventId:
-        return self.clients.publish(client, attributes, payload, options)
 
     def move_out(self) -> None:
         """Detach until `move_in`. The broker buffers events meanwhile."""
@@ -353,12 +269,15 @@ class Device:
 
     # ---- callbacks of the channel and the uplink
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        handler = self._link_handlers.get(type(message))
         attachment = self._attachment
-        if handler is None or attachment is None or not attachment.is_open or attachment.link != link:
+        if attachment is None or not attachment.is_open or attachment.link != link:
             self.endpoint.dropped("misplaced")
-        else:
+        elif handler := self._link_handlers.get(type(message)):
             handler(attachment, message)
+        elif layer_handler := self._layer_handlers.get(type(message)):
+            layer_handler(link, message)
+        else:
+            self.endpoint.dropped("misplaced")
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         attachment = self._attachment
@@ -391,23 +310,15 @@ class Device:
         for client, subscription in denials:
             self.on_denied(client, subscription)
 
-    # ---- durable subscriptions
     def is_congested(self) -> bool:
         """Return whether publishers should slow down, because events pile up here."""
         return self.links.is_congested()
 
-    def _log_event(self, event: wire.Event) -> wire.Event:
-        return self.durable.log_event(event)
-
-    def _send_to_broker(self, message: Message) -> bool:
-        """Return True, because only the broker knows whether it has a route."""
+    def send_to_broker(self, message: wire.Message) -> None:
+        """Send a layer's message over the channel, if that is open and has room."""
         attachment = self._attachment
         if attachment is not None and attachment.is_open and self.links.accepts_control(attachment.link):
             self.links.send([attachment.link], message)
-        return True
-
-    def _on_durable_message(self, sender: Peer | Attachment, message: Message) -> None:
-        self.durable.received(message)
 
     # ---- attaching
     def _poll(self) -> None:
@@ -549,7 +460,8 @@ class Device:
                 timed_out=message.waited,
                 seconds=seconds,
             )
-            self.durable.announce_now()
+            for layer in self.endpoint.layers:
+                layer.admitted()
             self.uplink.serve()
 
     def _on_settled(self, attachment: Attachment, message: wire.Settled) -> None:
@@ -563,7 +475,7 @@ class Device:
             self.endpoint.dropped("misplaced")
             return
         attachment.remote.last_serial = message.serial
-        if self.signatures is not None and not self.signatures.verify(buffered.event, attachment.broker.node):
+        if not self.endpoint.layers.admit(buffered.event, attachment.broker.node):
             return
         if not self.uplink.receive(buffered, message.late):
             self.env.record("duplicate", **record_fields(buffered.event), link=str(attachment.link))

@@ -24,13 +24,12 @@ from typing import Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base.component import HopHandlers, LinkHandlers, RoutedHandlers
-from roamcast.node.core.base.interfaces import Radio, SessionRouter
+from roamcast.node.core.base.interfaces import LocalNode, Radio, SessionRouter
 from roamcast.node.core.link.reliable.channels import ChannelManager
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.roaming.buffer import Entry, record_dropped
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker, last_serial, listed_in
 from roamcast.node.core.roaming.session import Session
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import unwrap_event
@@ -110,13 +109,13 @@ def event_batch(
     return tuple(events)
 
 
-def entries_of(batch: Iterable[wire.Message], sender: NodeId, verifier: Signatures | None, now: float) -> list[Entry]:
+def entries_of(batch: Iterable[wire.Message], sender: NodeId, node: LocalNode) -> list[Entry]:
     """Return the events of another broker's batch, without those that are forged or malformed."""
     entries = []
     for event in batch:
-        if verifier is not None and not verifier.verify(event, sender):
+        if not node.layers.admit(event, sender):
             continue
-        buffered = unwrap_event(event, now)
+        buffered = unwrap_event(event, node.env.now())
         if buffered is not None:
             entries.append(Entry(buffered))
     return entries
@@ -144,7 +143,6 @@ class Handoffs:
         routing: SessionRouter,
         tree: Tree,
         sessions: SessionTable,
-        verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -153,7 +151,6 @@ class Handoffs:
         self._routing = routing
         self._tree = tree
         self._sessions = sessions
-        self._verifier = verifier
         self._local = endpoint.local.node
         self._active: dict[NodeId, Handoff] = {}
         self._max_buffers = max(self._config.max_devices, MIN_BUFFERS)
@@ -345,7 +342,7 @@ class Handoffs:
         """Store a batch, and send the FETCH that confirms it and requests the next."""
         complete = False
         if message.serial == transfer.serial:
-            entries = entries_of(message.events, transfer.broker, self._verifier, self._env.now())
+            entries = entries_of(message.events, transfer.broker, self._endpoint)
             size = sum(entry.size for entry in entries)
             if not self._has_capacity(transfer, size):
                 self._endpoint.dropped("handoff_too_large")

@@ -20,7 +20,6 @@ from roamcast.node.core.link.reliable.channels import ChannelManager
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.roaming.handoff import Handoffs, SessionTable
 from roamcast.node.core.roaming.previous_brokers import listed_in
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import NodeId, Peer, Route
 from roamcast.node.util.containers import BoundedDict
 
@@ -39,12 +38,11 @@ class MeshHandoffs(Handoffs):
         routing: SessionRouter,
         tree: Tree,
         sessions: SessionTable,
-        verifier: Signatures | None,
         neighbors: Neighborhood,
         router: SourceRouting,
         budget: RecoveryBudget,
     ) -> None:
-        super().__init__(endpoint, channels, routing, tree, sessions, verifier)
+        super().__init__(endpoint, channels, routing, tree, sessions)
         self._neighbors = neighbors
         self._router = router
         self._budget = budget

@@ -5,7 +5,7 @@ Source: cugola-murphy-picco-mobile-environment, section 4. The messages between 
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Protocol, cast
+from typing import cast
 
 from roamcast.node import schema, wire
 from roamcast.node.config import implementations
@@ -27,24 +27,10 @@ from roamcast.node.core.roaming.previous_brokers import last_serial, listed_in
 from roamcast.node.core.roaming.session import Phase, Session
 from roamcast.node.core.roaming.solicitation import SolicitationResponder
 from roamcast.node.filters import Filter
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
 MAX_PATH = schema.bound("ATTACHED", "path")
 SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a device counts as away
-
-
-class SessionListener(Protocol):
-    """The broker, as its sessions see it."""
-
-    def greeting(self) -> list[wire.Message]:
-        """Return the messages that precede READY."""
-
-    def session_subscribed(self, session: Session, filters: list[Filter]) -> None:
-        """These filters of a device have entered the routing."""
-
-    def session_served(self, session: Session, waited: bool) -> None:
-        """The handoff has ended, and the device's events flow. `waited`: the handoff timed out."""
 
 
 class Sessions(Component):
@@ -59,9 +45,7 @@ class Sessions(Component):
         tree: Tree,
         router: SourceRouting,
         budget: RecoveryBudget,
-        listener: SessionListener,
         parts: PartHost,
-        verifier: Signatures | None = None,
     ) -> None:
         super().__init__()
         self._endpoint = endpoint
@@ -72,8 +56,7 @@ class Sessions(Component):
         self._channels = channels
         self._routing = routing
         self._tree = tree
-        self._listener = listener
-        self._verifier = verifier
+        self._layers = endpoint.layers
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
@@ -83,9 +66,9 @@ class Sessions(Component):
         self._watcher: FilterObserver = lambda *_: None
         self.handoffs: Handoffs
         if "broadcasts" in self._config.features():
-            self.handoffs = MeshHandoffs(endpoint, channels, routing, tree, self, verifier, neighbors, router, budget)
+            self.handoffs = MeshHandoffs(endpoint, channels, routing, tree, self, neighbors, router, budget)
         else:
-            self.handoffs = Handoffs(endpoint, channels, routing, tree, self, verifier)
+            self.handoffs = Handoffs(endpoint, channels, routing, tree, self)
         self.expected = ExpectedClients(endpoint, routing, self._report_filter)
         self._moves: dict[NodeId, Move] = {}  # the latest of each session
         self.protocol = self._create_protocol(parts)
@@ -300,12 +283,14 @@ class Sessions(Component):
             return
         session.enter(Phase.SERVED_EARLY if session.is_registering else Phase.SERVED)
         if session.link is not None:
-            for message in self._listener.greeting():
-                self._channels.send([session.link], message)
+            for layer in self._layers:
+                for message in layer.greeting():
+                    self._channels.send([session.link], message)
             self._channels.send([session.link], wire.Ready(waited))
             session.digest_check.position = self._channels.sent_position(session.link)
         session.send_buffered()
-        self._listener.session_served(session, waited)
+        for layer in self._layers:
+            layer.session_served(session.hop, waited)
 
     # ---- filters and publications
     def subscriptions(self) -> list[tuple[str, Filter]]:
@@ -344,7 +329,8 @@ class Sessions(Component):
             admitted.append(subscription)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
-            self._listener.session_subscribed(session, admitted)
+            for layer in self._layers:
+                layer.subscribed(session.hop, admitted, False)
         for subscription in admitted:
             self._watcher(session.hop, subscription, True)
         if session.is_registering:
@@ -433,7 +419,7 @@ class Sessions(Component):
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """Handle a message from the channel of a device."""
-        if self._verifier is not None and not self._verifier.verify(message, link.other_end(self._local)):
+        if not self._layers.admit(message, link.other_end(self._local)):
             return
         handler = self.device_handlers.get(type(message))
         if handler is None:

@@ -28,7 +28,6 @@ from roamcast.node.filters import (
 )
 from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.filters.location.locator import Locator
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, is_best_effort, options_of
@@ -85,18 +84,14 @@ class LocalClients:
         endpoint: LocalNode,
         routing: Router,
         advertiser: Advertiser | None = None,
-        signer: Signatures | None = None,
         restart_filter: RestartFilter | None = None,
-        log_event: Callable[[wire.Event], wire.Event] = lambda event: event,
-        next_revision: Callable[[str], int] = lambda key: 0,
     ) -> None:
-        """`log_event` stores a publication and returns the event to route. `next_revision` numbers a retained value."""
         self._local = endpoint.local
         self._env = endpoint.env
         self._config = endpoint.config
         self._limiter = endpoint.limiter
         self._routing = routing
-        self._signer = signer
+        self._publishing_layers = endpoint.layers.with_hook("published")
         self._time_scale = endpoint.config.time_scale
         self._must_advertise = advertiser is not None
         self.advertising = LocalAdvertisements(endpoint, advertiser)
@@ -107,8 +102,6 @@ class LocalClients:
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
         self._restart_filter = restart_filter
-        self._log_event = log_event
-        self._next_revision = next_revision
 
     def __contains__(self, client: str) -> bool:
         return client in self._clients
@@ -268,7 +261,8 @@ class LocalClients:
                 raise RequestError(f"max_hops: {reason}")
         event_id = EventId(*self._local, self._sequence + 1)
         event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
-        event = self._log_event(event)
+        for layer in self._publishing_layers:
+            event = layer.published(event)
         self._sequence += 1
         self._env.record(
             "published",
@@ -280,7 +274,7 @@ class LocalClients:
         )
         if options.retain:
             self._env.record("retained", event=str(event_id), key=options.key, clear=options.clear)
-        self._routing.publish(event if self._signer is None else self._signer.sign(event))
+        self._routing.publish(event)
         return event_id
 
     def take_number(self) -> int:
@@ -289,7 +283,7 @@ class LocalClients:
         return self._sequence
 
     def _complete(self, options: EventOptions, attributes: Attributes) -> EventOptions:
-        """Check a publisher's options, and fill in the key and the revision of a retained event."""
+        """Check a publisher's options, and fill in the key of a retained event."""
         try:
             options.check()
             if options.retain is True or (options.clear and options.retain is False):
@@ -297,7 +291,7 @@ class LocalClients:
                 options.check()  # the default key may be too long
         except ValueError as error:
             raise RequestError(str(error)) from None
-        return options._replace(revision=self._next_revision(options.key)) if options.key else options
+        return options
 
     def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s), in the event's area."""

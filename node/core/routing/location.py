@@ -147,10 +147,10 @@ class LocationForwarding(SubscriptionForwarding):
             return _reaches(destination, new) and not _reaches(destination, old)
 
         # No SUB tells how long the newly covered brokers were away, so this takes the whole window.
-        if self._backfill is not None and bounding_box([old, new]) != old:
-            self._backfill.start(
-                link, self.table.filters_of(link).values(), self._env.now() - self._window, was_withheld
-            )
+        if self._window and bounding_box([old, new]) != old:
+            since = self._env.now() - self._window
+            for layer in self._endpoint.layers:
+                layer.link_missed(link, self.table.filters_of(link).values(), since, was_withheld)
 
     # ---- routing
     def add_entry(self, hop: Hop, subscription: Filter, since: float | None = None) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
-from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.core.routing.strategy import Context
@@ -24,7 +23,7 @@ MAX_SINCE = 65535  # in units of SINCE_UNIT; exceeds any window
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class PropagatingStrategy(TreeStrategy):
-    """Caches events for `window` seconds, and computes how far back a link needs them. 0 turns backfill off."""
+    """Computes how far back a link needs events, up to `window` seconds. A layer supplies them. 0 turns that off."""
 
     def __init__(self, ctx: Context, window: float) -> None:
         super().__init__(ctx)
@@ -38,36 +37,34 @@ class PropagatingStrategy(TreeStrategy):
         self._fallback_links: set[LinkId] = set()
         self._needed_since = -math.inf  # s; this node's start, or the earliest time that a neighbor has asked for
         self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
-        if self._window:
-            self._backfill = ctx.create_backfill(ctx.channels, window, self._forward)
-            self.link_handlers[wire.EventRequest] = self._backfill.request_received
 
     def start(self) -> None:
         self._needed_since = self._env.now()
 
     def share_backfill(self, router: PropagatingStrategy) -> None:
-        """Use the event cache of `router`, which forwards events on behalf of this strategy."""
-        self._backfill = router._backfill
+        """Share the history of `router`, which forwards events on behalf of this strategy."""
         self._repairs = router._repairs
         self._needed_since = router._needed_since
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
         self._fallback_links.discard(link)
-        if self._backfill is not None:
-            self._backfill.remove_link(link)
+        if self._window:
+            for layer in self._endpoint.layers:
+                layer.link_removed(link)
 
     def note_repair(self, link: LinkId) -> None:
         self._repairs.add_if_new(link)
 
     def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
-        if self._backfill is not None and since is not None and filters:
+        if self._window and since is not None and filters:
             self._needed_since = min(self._needed_since, since)  # a restarted node may bridge two older trees
-            self._backfill.start(link, filters, since)
+            for layer in self._endpoint.layers.with_hook("link_missed"):
+                layer.link_missed(link, filters, since)
 
     def is_backfilling(self, link: LinkId) -> bool:
         """Return whether backfill over the link is unfinished."""
-        return self._backfill is not None and self._backfill.is_pending(link)
+        return any(layer.has_backlog(link) for layer in self._endpoint.layers)
 
     def _admits(self, link: LinkId, subscription: Filter) -> bool:
         """Return whether a link's new entry fits in the table. If not, the caller adds the wildcard instead."""

@@ -12,13 +12,10 @@ from roamcast.node import wire
 from roamcast.node.core.base.component import Component
 from roamcast.node.core.base.event_cache import EventCache
 from roamcast.node.core.base.interfaces import (
-    BackfillSender,
     Broadcaster,
     Channels,
     Delivery,
-    ForwardEvent,
     Neighborhood,
-    Recovery,
     TreeView,
 )
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
@@ -27,6 +24,7 @@ from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.routing.announcements.announced import AnnouncedFilters
 from roamcast.node.core.routing.damage import Damage, Entries
 from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.recovery import Recovery
 from roamcast.node.core.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.filters import Filter
 from roamcast.node.filters.location.attributes import max_hops_of
@@ -35,9 +33,6 @@ from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
 MAX_HOPS = 255  # an event's hop count is a u8
-
-# Takes a new event, its publication time (s) if the event is late, and whether the event is published here.
-type EventObserver = Callable[[AnyEvent, float | None, bool], None]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,7 +47,6 @@ class Context:
     seen: SeenEvents
     store: EventCache
     recovery: Recovery | None
-    create_backfill: Callable[[Channels, float, ForwardEvent], BackfillSender]  # the number is its window in seconds
     budget: RecoveryBudget
     record_events: bool  # False for studies that count messages themselves
     neighbors: Neighborhood | None  # in a world with a radio
@@ -64,7 +58,6 @@ class Context:
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
     # triggers the wildcard at once.
     announcements_may_wait: bool
-    observe: EventObserver  # for carrying
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -81,8 +74,7 @@ class Strategy(Component):
         self._local = ctx.endpoint.local.node
         self._delivery = ctx.delivery
         self._seen = ctx.seen
-        self._observe = ctx.observe
-        self._carries = "carrying" in ctx.endpoint.config.features()
+        self._routing_layers = ctx.endpoint.layers.with_hook("routed")
         # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self.table = ctx.table
@@ -153,9 +145,13 @@ class Strategy(Component):
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
         raise NotImplementedError
 
+    def notify_layers(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
+        """Report a new event; see `Layer.routed`."""
+        for layer in self._routing_layers:
+            layer.routed(event, published_at, published_here)
+
     def _deliver_locally(self, event: AnyEvent, published_at: float | None = None) -> None:
-        if self._carries or event.options:
-            self._observe(event, published_at, False)
+        self.notify_layers(event, published_at, False)
         for client in self.table.match(event.attributes)[1]:
             self._delivery.deliver(client, event, published_at)
 
@@ -168,8 +164,8 @@ class Strategy(Component):
         new = self._seen.add_if_new(event.source, event.epoch, event.sequence, event.published)
         if not new and (event.source == self._local or self._seen.is_outside_window(*id_of(event))):
             self._env.record("duplicate", **record_fields(event), link=None)
-        if new and (self._carries or event.options):
-            self._observe(event, None, True)
+        if new:
+            self.notify_layers(event, None, True)
         return new
 
     # ---- fault injection

@@ -1,6 +1,6 @@
 """The base of the strategies that forward events over the reliable links of an overlay tree.
 
-A *late* event is an earlier one that is resent from a cache (recovery/backfill.py); only late events come with a
+A *late* event is an earlier one that is resent from a cache (layers/backfill.py); only late events come with a
 `published_at` argument.
 """
 
@@ -9,7 +9,6 @@ from typing import ClassVar
 
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import (
-    BackfillSender,
     Digest,
 )
 from roamcast.node.core.base.selfishness import withholds
@@ -18,7 +17,6 @@ from roamcast.node.core.routing.overrides import AllFilters
 from roamcast.node.core.routing.strategy import Context, Strategy
 from roamcast.node.core.routing.table import FilterHash
 from roamcast.node.filters import Filter
-from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, link_text
 from roamcast.node.wire.events import AnyEvent, age_of, id_text, record_fields, size_of
@@ -36,7 +34,7 @@ class TreeStrategy(Strategy):
         self._recovery = ctx.recovery
         self._load = ctx.budget.load
         self._record_events = ctx.record_events
-        self._backfill: BackfillSender | None = None
+        self._forwarding_layers = ctx.endpoint.layers.with_hook("forwarding")
         self.blocked_link: LinkId | None = None  # closed to events during an exchange (overlay/exchange/colors.py)
         self.link_handlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
@@ -46,11 +44,11 @@ class TreeStrategy(Strategy):
 
     # ---- tree links
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
-        """Start routing over a new tree link. For `held`, see `reconcile.LinkRouting`."""
+        """Start routing over a new tree link. For `held`, see `reconciler.LinkRouting`."""
         self.links.setdefault(link, AnnouncedFilters())
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
-        """Stop routing over a lost tree link. For `keep`, see `reconcile.LinkRouting`."""
+        """Stop routing over a lost tree link. For `keep`, see `reconciler.LinkRouting`."""
         self.links.pop(link, None)
 
     def note_repair(self, link: LinkId) -> None:
@@ -121,14 +119,17 @@ class TreeStrategy(Strategy):
             links.remove(self.blocked_link)
         if self._recovery is not None:
             event, clients = self._recovery.process_event(event, in_link, clients, published_at)
-        if self._carries or event.options:
-            self._observe(event, published_at, False)
-        if self._backfill is not None and not has_hop_limit(event.attributes):
-            self._backfill.add(event, published_at, in_link, links)
+        self.notify_layers(event, published_at, False)
+        for layer in self._forwarding_layers:
+            layer.forwarding(event, published_at, in_link, links)
         if links:
             self._forward(event, in_link, links, published_at)
         for client in clients:
             self._delivery.deliver(client, event, published_at)
+
+    def forward_late(self, event: AnyEvent, link: LinkId, published_at: float) -> None:
+        """Send an earlier event over a link, given its publication time (s)."""
+        self._forward(event, None, [link], published_at)
 
     def _forward(
         self, event: AnyEvent, in_link: LinkId | None, links: list[LinkId], published_at: float | None = None

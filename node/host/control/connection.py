@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.roaming.device import Device
 from roamcast.node.core.routing.local_clients import RequestError, StorageUnavailableError
+from roamcast.node.device import Device
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
@@ -402,7 +402,8 @@ class Connection:
 
     def _retained(self) -> RetainedValues | None:
         broker = self._broker
-        return broker.carrier.retained if isinstance(broker, Broker) and broker.carrier is not None else None
+        carrier = broker.carrying.carrier if isinstance(broker, Broker) else None
+        return None if carrier is None else carrier.retained
 
     def denied(self, subscription: Filter) -> None:
         """Report a subscription that the device's broker has denied, unless the queue is full."""

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.roaming.device import Device
 from roamcast.node.core.routing.local_clients import RequestError
+from roamcast.node.device import Device
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
 from roamcast.node.host.control import paths

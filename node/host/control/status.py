@@ -6,7 +6,7 @@ from typing import Any
 from roamcast.node import __version__, schema
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.reliable.channel import Channel
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.host.network.problems import Problem, shared_id
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict

@@ -14,7 +14,6 @@ from hashlib import blake2s
 from itertools import islice, takewhile
 
 from roamcast.node import wire
-from roamcast.node.core.base.component import Component
 from roamcast.node.core.base.event_cache import CachedEvent, EventCache
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import Neighborhood, Radio, TreeView
@@ -28,7 +27,6 @@ from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.layers.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
 from roamcast.node.layers.carry.persistence import SavedReplicas
 from roamcast.node.layers.carry.retained import RetainedValues
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.ratelimit import Rate, TokenBucket
@@ -67,7 +65,6 @@ class Context:
     tree: TreeView
     store: EventCache
     database: Database
-    signatures: Signatures | None
     tree_links: Callable[[], Collection[LinkId]]
     subscribers: Callable[[Attributes], list[str]]  # the matching clients and sessions
     was_routed: Callable[[AnyEvent, float], bool]  # whether routing or recovery brought an event, given its time
@@ -75,11 +72,10 @@ class Context:
     report_eviction: Callable[[AnyEvent], None]  # of a retained value
 
 
-class Carrier(Component):
+class Carrier:
     """The replicas of one node. Implements `Replicator`."""
 
     def __init__(self, ctx: Context) -> None:
-        super().__init__()
         self._ctx = ctx
         self._store = ctx.store
         self._env = env = ctx.endpoint.env
@@ -128,7 +124,7 @@ class Carrier(Component):
         self._leaders[peer.node] = hello.leader
         self.contacts.poll(peer)
 
-    def neighbor_down(self, peer: Peer, reason: str) -> None:
+    def neighbor_down(self, peer: Peer) -> None:
         self._leaders.pop(peer.node, None)
         self.contacts.neighbor_down(peer)
 
@@ -279,7 +275,7 @@ class Carrier(Component):
         if type(event) is not wire.Event:
             ctx.endpoint.dropped("misplaced")
             return
-        if ctx.signatures is not None and not ctx.signatures.verify(event, peer.node):
+        if not ctx.endpoint.layers.admit(event, peer.node):
             return
         if self._has_carried(version_of(event)):  # two neighbors offered it at once
             return

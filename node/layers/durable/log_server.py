@@ -175,7 +175,7 @@ class LogServer:
         if row.data.startswith(STUB_PREFIX) or (lifetime and row.time + lifetime < now):
             return self._entry(Kind.EXPIRED, row, now)
         # The log holds no signatures, because a change of the group key would invalidate them.
-        data = wire.encode_message(event if self._signer is None else self._signer.sign(event))
+        data = wire.encode_message(event if self._signer is None else self._signer.published(event))
         if request.position == (event.epoch, event.sequence - 1):
             data = data[request.received_bytes :]
         return self._entry(Kind.EVENT, row, now, data)

@@ -15,6 +15,7 @@ from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import LocalNode
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.routing.local_clients import LocalClients, RequestError, StorageUnavailableError
 from roamcast.node.environment import Timer
@@ -30,7 +31,7 @@ from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.layers.signatures import Signatures
 from roamcast.node.storage import Opened, StorageError
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.wire.options import is_best_effort
@@ -53,7 +54,7 @@ STORAGE_ADVICE = "free some space on the node's disk if it is full"
 Message = wire.Heartbeat | wire.DurableFilters | wire.LogRequest | wire.LogReply
 
 
-class DurableParticipant:
+class DurableParticipant(Layer):
     """Logs the publications of `clients`, and serves their durable subscriptions. Requests raise RequestError.
 
     `send` takes a message for other nodes, with best effort. For its result, see `FetchScheduler`. A relay passes the
@@ -70,6 +71,7 @@ class DurableParticipant:
         budget: RecoveryBudget,
         is_relay: bool,
     ) -> None:
+        super().__init__()
         self._node = node
         self._env = node.env
         self._database = database
@@ -88,7 +90,6 @@ class DurableParticipant:
             uptime=database.uptime,
             scheduler=self._scheduler,
             locator=clients.locator,
-            signatures=signatures,
             on_filters_changed=self._spread.changed,
         )
         self._subscribers: dict[str, Subscriber] = {}
@@ -101,6 +102,10 @@ class DurableParticipant:
         self._timer: Timer | None = None
         self._heartbeat_at = math.inf  # s
         database.on_open.append(self._recall_events)
+        if not is_relay:  # a broker's messages come through its router
+            self.hop_handlers = dict.fromkeys((wire.Heartbeat, wire.DurableFilters), self._on_message)
+            self.device_handlers = dict.fromkeys((wire.LogRequest, wire.LogReply), self._on_message)
+            self.device_handlers[wire.Heartbeat] = lambda link, heartbeat: self.greeting_received(heartbeat)
 
     # ---- publishers
     def _recall_events(self, opened: Opened) -> None:
@@ -108,7 +113,7 @@ class DurableParticipant:
         if self.log.sequence == 0:
             self._chains.restore(self.log.previous_events())
 
-    def log_event(self, event: wire.Event) -> wire.Event:
+    def published(self, event: wire.Event) -> wire.Event:
         """Store a local publication, and return the event to route. Raises StorageUnavailableError."""
         # A best-effort event gets no row. The silences of the next event cover its number.
         if is_best_effort(event):
@@ -189,7 +194,7 @@ class DurableParticipant:
             for client, subscriber in self._subscribers.items()
         }
 
-    def detach(self, client: str) -> None:
+    def detached(self, client: str) -> None:
         if client in self._subscribers:
             subscriber = self._subscribers.pop(client)
             subscriber.close()
@@ -211,6 +216,9 @@ class DurableParticipant:
                 self._mark_restore()
             self._database.when_committed(partial(self._answer, message, self.log.end))
 
+    def _on_message(self, sender: object, message: Message) -> None:
+        self.received(message)
+
     def _send_to(self, destination: NodeId, message: Message) -> bool:
         if destination != self._node.local.node:
             return self._send(message)
@@ -229,7 +237,7 @@ class DurableParticipant:
         if not self._has_remote_audience():
             self._heartbeat_received(heartbeat)
 
-    def announce_now(self) -> None:
+    def admitted(self) -> None:
         """Send a heartbeat at once if one is about to leave, so that it precedes a device's buffered events."""
         self.trigger_heartbeat()
         if self._heartbeat_at <= self._env.now() + TRIGGER_DELAY:
@@ -247,9 +255,9 @@ class DurableParticipant:
         return self._env.now() < self._needed_until
 
     # ---- heartbeats
-    def neighbor_up(self, neighbor: NodeId) -> None:
+    def neighbor_up(self, peer: Peer) -> None:
         """Greet a neighbor that may come from another partition."""
-        if not self._is_present(neighbor, HEARTBEAT_INTERVAL):
+        if not self._is_present(peer.node, HEARTBEAT_INTERVAL):
             self.trigger_heartbeat()
 
     def _is_present(self, node: NodeId, within: float) -> bool:

@@ -16,8 +16,8 @@ from functools import partial
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base import capacity
-from roamcast.node.core.base.component import Component, LinkHandlers
 from roamcast.node.core.base.interfaces import ManagedChannels, Neighborhood, PacedSourceRouting, Radio
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.layers.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, Message
@@ -47,7 +47,7 @@ SEARCH_JITTER = 0.01
 MAX_ETX = 4.0
 
 
-class DurableRouter(Component):
+class DurableRouter(Layer):
     """Finds routes, and relays heartbeats, requests and replies.
 
     `receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None. For
@@ -95,10 +95,11 @@ class DurableRouter(Component):
             wire.LogReply: self._on_reply,
             wire.PublisherFound: self._on_found,
         }
-        self.device_handlers: LinkHandlers = dict.fromkeys(
-            (wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_device
-        )
+        self.device_handlers = dict.fromkeys((wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_device)
         self.device_handlers[wire.DurableFilters] = lambda link, message: receive(message)
+
+    def beacon_messages(self) -> list[wire.Message]:
+        return self.heartbeats.beacon_messages()
 
     def send(self, message: Message) -> bool:
         """Send a message of this broker or of a device, with best effort. Return False if it waits for a route."""

@@ -28,7 +28,6 @@ from roamcast.node.layers.durable.own_filters import OwnFilters
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.sink import Arrival
 from roamcast.node.layers.durable.stream import MAX_WAIT, Stream
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import EventId, NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import MAX_AGE, id_text
@@ -62,7 +61,6 @@ class Context:
     uptime: Callable[[], float]
     scheduler: FetchScheduler
     locator: Locator
-    signatures: Signatures | None
     on_filters_changed: Callable[[OwnFilters, bool], None]  # told whether a filter was added
 
 
@@ -277,7 +275,7 @@ class Subscriber:
         return int(min(seconds * 1000, MAX_AGE))
 
     def verify(self, event: wire.Event) -> bool:
-        return self._ctx.signatures is None or self._ctx.signatures.verify(event, event.source)
+        return self._ctx.node.layers.admit(event, event.source)
 
     def deliver(self, cursor: Cursor, arrival: Arrival, is_late: bool) -> None:
         """Pass an event to the program, if a matching subscription existed at its publication."""

@@ -11,8 +11,8 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.base.component import Component
 from roamcast.node.core.base.interfaces import Channels, Exchanger, HopRelay, LocalNode
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.overlay.exchange.spare_search import MAX_REACH, MIN_QUALITY, REPLY_TIMEOUT, Scope, SpareSearch
 from roamcast.node.core.overlay.maodv.tree import Maodv
 from roamcast.node.types import LinkId, Route
@@ -34,7 +34,7 @@ def drains_links(config: NodeConfig) -> bool:
     return config.is_active("drain_links") and config.retransmission and not config.is_active("location_tables")
 
 
-class LinkDrain(Component):
+class LinkDrain(Layer):
     """Both roles: the stopping broker, and its child."""
 
     def __init__(

@@ -10,19 +10,18 @@ The stopping broker keeps its subscriptions and passes further events on, so the
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.core.base.component import Component
 from roamcast.node.core.base.interfaces import Channels, LocalNode, Neighborhood
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.roaming.buffer import record_dropped
 from roamcast.node.core.roaming.handoff import entries_of, event_batch
 from roamcast.node.core.roaming.session import Session
 from roamcast.node.core.roaming.sessions import Sessions
 from roamcast.node.core.routing.table import batches
-from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import LinkId, NodeId
 
 
-class SessionDrain(Component):
+class SessionDrain(Layer):
     """Both roles: the stopping broker, and the neighbor that adopts its sessions."""
 
     def __init__(
@@ -33,7 +32,6 @@ class SessionDrain(Component):
         router: SourceRouter,
         tree_links: Callable[[], Collection[LinkId]],
         sessions: Sessions,
-        verifier: Signatures | None,
     ) -> None:
         super().__init__()
         self._endpoint = endpoint
@@ -44,7 +42,6 @@ class SessionDrain(Component):
         self._router = router
         self._tree_links = tree_links
         self._sessions = sessions
-        self._verifier = verifier
         self._asked: list[NodeId] = []  # the devices that have received MOVE_ON
         self._adopter: NodeId | None = None
         self.link_handlers = {wire.Session: lambda link, message: self._received(link.other_end(self._local), message)}
@@ -107,7 +104,7 @@ class SessionDrain(Component):
 
     # ---- the adopter
     def _received(self, sender: NodeId, message: wire.Session) -> None:
-        entries = entries_of(message.events, sender, self._verifier, self._env.now())
+        entries = entries_of(message.events, sender, self._endpoint)
         session = self._sessions.by_device.get(message.device) or self._adopt(sender, message)
         if (
             session is None

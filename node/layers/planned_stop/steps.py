@@ -1,7 +1,7 @@
 """A planned stop: the broker drains its sessions and links, and goes on forwarding meanwhile. Times are real seconds.
 
-1. The attached devices move to other brokers, while the tree is still unchanged (roaming/drain_sessions.py).
-2. The tree links are exchanged until the broker is a leaf (exchange/drain_links.py).
+1. The attached devices move to other brokers, while the tree is still unchanged (drain_sessions.py).
+2. The tree links are exchanged until the broker is a leaf (drain_links.py).
 3. A neighbor adopts the remaining sessions.
 4. The broker waits until its neighbors have acknowledged all messages, and durable subscribers have fetched its last
    events.

@@ -226,7 +226,7 @@ class ColoredRouting(TreeStrategy):
             self._env.record("duplicate", **record_fields(event), link=str(link))
 
     def _route_by(self, table: Table, event: AnyEvent, in_link: LinkId | None) -> None:
-        self._observe(event, None, False)
+        self.notify_layers(event, None, False)
         links, clients = table.inner.next_hops(event, in_link)
         links = [link for link in links if link != in_link]
         if ready := [link for link in links if link not in self._queues or self._queues[link].released]:

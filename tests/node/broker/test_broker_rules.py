@@ -97,7 +97,7 @@ def test_unanswered_data_starts_a_probe():
 @pytest.mark.parametrize(("repeated", "digest"), [(False, True), (True, False)])
 def test_a_repeated_beacon_skips_the_routing_and_digests_can_be_turned_off(repeated, digest):
     _, broker = subscriber(digest=digest, carry="epidemic")
-    listeners = broker.tree, broker.carrier, broker.routing, broker.settings_check
+    listeners = broker.tree, broker.carrying.carrier, broker.routing, broker.settings_check
     for listener in listeners:
         listener.hello_received = Mock()
     broker.routing.digests_received = Mock()

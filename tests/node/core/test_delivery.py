@@ -98,7 +98,7 @@ def test_an_overheard_event_is_delivered_in_place_of_the_trees_copy(message, con
 @pytest.mark.parametrize("options", [{}, {"retain": "a"}])
 def test_a_carried_event_is_not_delivered_again(options):
     world, broker = subscriber(carry="epidemic")
-    broker.carrier.receive(PEER, wire.Carried(0, 0, with_options(**options)))
+    broker.carrying.carrier.receive(PEER, wire.Carried(0, 0, with_options(**options)))
     assert not broker.deliver("c", with_options(**options))
     assert world.numbers(0) == [1]
 
@@ -107,19 +107,19 @@ def test_a_carried_event_is_not_delivered_again(options):
 def test_under_load_a_prompt_handoff_replaces_the_carried_events(payload, waited, is_sent):
     _, broker = subscriber(carry="epidemic", base_rate=1e6)
     broker.neighbors.two_way |= {node: Peer(node, 1) for node in range(1, 5)}
-    broker.carrier.observe(event(1, bytes(payload)), None)
+    broker.carrying.carrier.observe(event(1, bytes(payload)), None)
     session = broker.sessions.hops["device-7"] = Session(broker.endpoint, broker.links, 7, 1, b"")
     session.hop = "device-7"
     session.filters[b""] = parse("n exists")
     session.previous_brokers = (PreviousBroker(1, 1, 0),)
-    broker.session_served(session, waited)
+    broker.carrying.session_served(session.hop, waited)
     assert bool(session.buffer.bytes) == is_sent
 
 
 PROTOCOLS = {
     "routing": lambda broker: broker.routing.publish(event(1)),
     "overhearing": lambda broker: broker.hop_handlers[wire.Data](PEER, wire.Data(((9, 7, 0),), event(1))),
-    "carrying": lambda broker: broker.carrier.receive(PEER, wire.Carried(0, 0, event(1))),
+    "carrying": lambda broker: broker.carrying.carrier.receive(PEER, wire.Carried(0, 0, event(1))),
     "gossip": lambda broker: broker.core.deliver_recovered(event(1), 4.0),
 }
 
@@ -138,7 +138,7 @@ def test_each_client_gets_one_copy_from_any_two_protocols(names):
 def test_a_retained_value_arrives_however_many_events_have_followed_it():
     world, broker = subscriber(carry="epidemic")
     broker.deliver("c", event(2 * WINDOW))
-    broker.carrier.receive(PEER, wire.Carried(0, 0, with_options(retain="a")))
+    broker.carrying.carrier.receive(PEER, wire.Carried(0, 0, with_options(retain="a")))
     assert world.numbers(0) == [2 * WINDOW, 1]
 
 
@@ -187,7 +187,7 @@ def test_an_eviction_is_reported_to_the_matching_clients_unless_the_key_has_a_va
     reports = []
     broker.clients.report_eviction = lambda client, evicted: reports.append((client, evicted))
     for key in ("a", "b"):
-        broker.delivery.schedule_eviction(with_options(retain=key))
+        broker.carrying._schedule_eviction(with_options(retain=key))
     world.run(0)
     assert reports == [("c", with_options(retain="b"))]
 

@@ -41,7 +41,7 @@ def calls(core):
         ({"reconcile": "timed"}, "SubscriptionForwarding", "Timed"),
         ({"advertisements": "on"}, "AdvertisedForwarding", "Timed"),
         ({"location_tables": True}, "LocationForwarding", "Timed"),
-        ({"strategy": "flood"}, "Flooding", "Strawman"),
+        ({"strategy": "flood"}, "Flooding", "LinksOnly"),
     ],
 )
 def test_the_settings_select_the_strategy_and_the_reconciler(config, routing, reconciler):

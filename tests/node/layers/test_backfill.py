@@ -12,7 +12,6 @@ from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.routing.propagation import REPAIR_WINDOW
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.layers import backfill
 from roamcast.node.layers.backfill import RecentEvents
@@ -20,7 +19,7 @@ from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.reconcile.tree_world import Env, TreeWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS, Env, TreeWorld
 from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
 
 LINK = LinkId(0, 1, 9)
@@ -229,8 +228,8 @@ def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
     channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
     sender = backfill.Backfill(env, event_store(env), budget, channels, 10.0, None)
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
-        sender.add(event(number), None, None, [])
-        sender.start(LINK, [ALL], 0.0)
+        sender.forwarding(event(number), None, None, [])
+        sender.link_missed(LINK, [ALL], 0.0)
     assert len(sent) == offers
 
 
@@ -299,11 +298,11 @@ def test_an_offer_waits_for_the_recovery_budget_and_the_link_stays_pending():
     sent = []
     channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
     sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, None)
-    sender.add(event(1), None, None, [])
+    sender.forwarding(event(1), None, None, [])
     host.budget.charge(1.5)
-    sender.start(LINK, [ALL], 0.0)
+    sender.link_missed(LINK, [ALL], 0.0)
     host.wait(0.9)
-    assert (sent, sender.is_pending(LINK)) == ([], True)
+    assert (sent, sender.has_backlog(LINK)) == ([], True)
     host.wait(0.6)
     assert len(sent) == 1
 
@@ -314,7 +313,7 @@ def lone_sender():
     offers = []
     channels = SimpleNamespace(send=lambda links, offer: offers.append((*links, offer)))
     sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, lambda *forwarded: None)
-    sender.add(event(1, size=1000), None, None, [])
+    sender.forwarding(event(1, size=1000), None, None, [])
     return host, sender, offers
 
 
@@ -323,20 +322,20 @@ def test_links_get_their_offers_in_the_order_of_asking_unless_they_close_before(
     closed = LinkId(0, 3, 9)
     host.budget.charge(1.0)
     for link in (OTHER, closed, LINK):
-        sender.start(link, [ALL], 0.0)
-    sender.remove_link(closed)
+        sender.link_missed(link, [ALL], 0.0)
+    sender.link_removed(closed)
     host.wait(2)
     assert [link for link, _ in offers] == [OTHER, LINK]
-    assert [sender.is_pending(link) for link in (OTHER, closed, LINK)] == [True, False, True]
+    assert [sender.has_backlog(link) for link in (OTHER, closed, LINK)] == [True, False, True]
 
 
 @pytest.mark.parametrize("is_wanted", [False, True])
 def test_the_budget_pays_for_an_offer_and_for_the_events_that_the_peer_wants(is_wanted):
     host, sender, offers = lone_sender()
     charges = Charges(host.budget)
-    sender.start(LINK, [ALL], 0.0)
+    sender.link_missed(LINK, [ALL], 0.0)
     sender.request_received(LINK, wire.EventRequest(int(is_wanted)))
     [(_, offer)] = offers
     sizes = [len(wire.encode_message(offer))] + [size_of(event(1, size=1000))] * is_wanted
     assert charges.recovery == pytest.approx(sum(map(host.load.unicast_airtime, sizes)))
-    assert not sender.is_pending(LINK)
+    assert not sender.has_backlog(LINK)

@@ -26,11 +26,11 @@ class Sender(BudgetNode):
     def send(self, links, offer):
         self.offers += [(link, [sequence for _, _, sequence, _ in offer.events]) for link in links]
 
-    def _forward(self, event, in_link, links, published_at):
+    def _forward(self, event, link, published_at):
         self.forwarded.append((event.sequence, published_at))
 
     def route(self, sequence, size=0, published_at=None, in_link=None, links=()):
-        self.backfill.add(self.event(sequence, size).message, published_at, in_link, list(links))
+        self.backfill.forwarding(self.event(sequence, size).message, published_at, in_link, list(links))
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def test_each_link_is_offered_what_has_not_crossed_it_even_if_both_wait_for_the_
     sender.route(3)
     sender.budget.charge(1.0)
     for link in (FIRST, SECOND, FIRST):
-        sender.backfill.start(link, EVERYTHING, 0.0)
+        sender.backfill.link_missed(link, EVERYTHING, 0.0)
     assert sender.offers == []
     sender.run(10)
     assert sender.offers == [(FIRST, [2, 3]), (SECOND, [1, 3])]
@@ -58,7 +58,7 @@ def test_a_late_event_is_offered_by_its_arrival_and_sent_with_its_publication(se
     sender.route(3)
     sender.route(4)
     sender.run(50)
-    sender.backfill.start(FIRST, EVERYTHING, start + 1)
+    sender.backfill.link_missed(FIRST, EVERYTHING, start + 1)
     sender.backfill.request_received(FIRST, wire.EventRequest(0b101))
     assert sender.offers == [(FIRST, [2, 3, 4])]
     assert sender.forwarded == [(2, start - 90), (4, start + 5)]
@@ -69,7 +69,7 @@ def test_a_large_event_from_before_the_outage_is_offered_because_it_may_still_ha
     sender.route(1)
     sender.route(2, size=LARGE_EVENT_BYTES)
     sender.run(age)
-    sender.backfill.start(FIRST, EVERYTHING, sender.time)
+    sender.backfill.link_missed(FIRST, EVERYTHING, sender.time)
     assert sender.offers == offers
 
 
@@ -77,14 +77,14 @@ def test_an_unanswered_offer_holds_up_the_next_but_not_for_ever(sender):
     for sequence, wait in enumerate([0, OFFER_TIMEOUT - 1, 2], 1):
         sender.run(wait)
         sender.route(sequence)
-        sender.backfill.start(FIRST, EVERYTHING, 0.0)
+        sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
     assert sender.offers == [(FIRST, [1]), (FIRST, [2, 3])]
 
 
 def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(sender):
     for sequence in (1, 2, 3):
         sender.route(sequence)
-        sender.backfill.start(FIRST, EVERYTHING, 0.0)
+        sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
     sender.store.remove((7, 1, 2))
     sender.backfill.request_received(FIRST, wire.EventRequest(0))
     assert sender.offers == [(FIRST, [1]), (FIRST, [3])]
@@ -95,7 +95,7 @@ def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(se
 def test_a_late_event_stays_for_the_window_after_its_arrival(sender, wait, offers):
     sender.route(1, published_at=sender.time - 90)
     sender.run(wait)
-    sender.backfill.start(FIRST, EVERYTHING, 0.0)
+    sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
     assert sender.offers == offers
 
 
@@ -103,8 +103,8 @@ def test_an_offer_names_each_events_version_and_the_record_only_the_wanted_ones(
     offers = []
     sender.send = lambda links, offer: offers.append(offer)
     for sequence in (3, 4, 5):
-        sender.backfill.add(wire.Event(7, 2, sequence, sequence + 0.5, 1, {}, b""), None, None, [])
-    sender.backfill.start(SECOND, EVERYTHING, 0.0, only=lambda event: event.sequence != 4)
+        sender.backfill.forwarding(wire.Event(7, 2, sequence, sequence + 0.5, 1, {}, b""), None, None, [])
+    sender.backfill.link_missed(SECOND, EVERYTHING, 0.0, only=lambda event: event.sequence != 4)
     sender.backfill.request_received(SECOND, wire.EventRequest(0b10))
     assert offers == [wire.BackfillOffer(((7, 2, 3, 3.5), (7, 2, 5, 5.5)))]
     assert [(one["link"], one["events"], one["skipped"]) for one in sender.records] == [(str(SECOND), ["7.2.5"], 0)]

@@ -54,7 +54,7 @@ class Group(RadioWorld):
         return self.signed_by(node, event)
 
     def signed_by(self, node, event):
-        return self.brokers[node].signatures.sign(event) if self.config.signatures else event
+        return self.brokers[node].signatures.published(event) if self.config.signatures else event
 
     def forged(self, event):
         """Sign as the member, but with the key id of the claimed source, so that only Ed25519 detects the forgery."""
@@ -214,7 +214,7 @@ def test_roster_change_revokes_a_publisher():
     group.brokers[BEHIND].change_signing(
         SigningKeys(PRIVATE[BEHIND], ROSTER | {MEMBER: (signing.public_key(PRIVATE[4]),)})
     )
-    assert not group.brokers[BEHIND].signatures.verify(event, VICTIM)
+    assert not group.brokers[BEHIND].signatures.admits(event, VICTIM)
     for _ in range(50):
         group.brokers[MEMBER].publish("app", {"n": 1})
     group.publish()
@@ -271,7 +271,7 @@ def rejected(world):
 def altered(world, source):
     event = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"genuine")
     node = world.sim.brokers[source]
-    return (node.signatures.sign(event) if node.signatures else event)._replace(payload=b"false")
+    return (node.signatures.published(event) if node.signatures else event)._replace(payload=b"false")
 
 
 @pytest.mark.parametrize("on", [False, True])
@@ -336,15 +336,15 @@ def lone_signer(keys=None, **config):
 @pytest.mark.parametrize(("config", "earliest"), [({}, 990), ({"recovery": "push"}, 965), ({"carry": "epidemic"}, 3)])
 def test_a_late_event_is_taken_to_be_no_older_than_the_protocols_can_make_it(config, earliest):
     _, signatures = lone_signer(backfill_window=10, cache_lifetime=25, **config)
-    assert [signatures.clamp_publication_time(time) for time in (3, 995)] == [earliest, 995]
+    assert [signatures.publication_time(time) for time in (3, 995)] == [earliest, 995]
 
 
 def test_each_key_of_a_publisher_is_accepted_during_a_change_and_a_rejection_names_the_event():
     roster = {1: ROSTER[2] + ROSTER[3]}
     host, receiver = lone_signer(SigningKeys(PRIVATE[0], roster))
     event = wire.Event(1, 6, 8, 12.5, 0, {"n": 1}, b"")
-    signed = [lone_signer(SigningKeys(PRIVATE[index], roster))[1].sign(event) for index in (2, 3, 4)]
-    assert [receiver.verify(wire.Late(5, one), previous_hop=7) for one in signed] == [True, True, False]
+    signed = [lone_signer(SigningKeys(PRIVATE[index], roster))[1].published(event) for index in (2, 3, 4)]
+    assert [receiver.admits(wire.Late(5, one), previous_hop=7) for one in signed] == [True, True, False]
     fields = {"event": "1.6.8", "published": 12.5, "received_from": 7, "reason": "unknown_signer"}
     assert host.records == [{"t": 1000, "kind": "event_rejected", **fields}]
 

@@ -9,10 +9,10 @@ from collections import defaultdict
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.reconcile.figures import FIGURES, Net
 from tests.node.support.reconcile.timed_world import LINK, TimedWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 FILTERS = [parse(f'kind = "{kind}"') for kind in "abc"]
 T_U = 0.15

@@ -7,10 +7,10 @@ import random
 import pytest
 from hypothesis import given, settings
 
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
 from tests.node.support.reconcile import histories
 from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
+from tests.node.support.reconcile.tree_world import RECONCILERS
 from tests.support.examples import examples
 
 

@@ -6,7 +6,6 @@ from collections import Counter
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile import MAX_RECONFIGURATIONS
 from roamcast.node.reconcile.informed import Informed
@@ -35,6 +34,7 @@ from tests.node.support.reconcile.figure_6 import (
     watch,
 )
 from tests.node.support.reconcile.timed_world import LINK, T_REP, TimedWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 
 # ---- all protocols

@@ -6,10 +6,10 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile.histories import UNFINISHED
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", 'kind = "a"', "*", "x in [4, 5]")]
 

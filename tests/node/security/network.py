@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.auth.keys import Key, Keyring
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.overlay.fixed_world import address
 from tests.node.support.radio_world import RadioWorld

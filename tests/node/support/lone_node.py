@@ -2,6 +2,7 @@
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.types import Peer
 from tests.node.support.clocked_world import ClockedWorld
@@ -28,6 +29,7 @@ class LoneNode(ClockedWorld):
         self.env = Env(self, 0, 1)
         self.env.random.random = lambda: 0.5
         self.limiter = self
+        self.layers = Layers()
         self.records = []
         self.broadcasts = []
         self.limits = []

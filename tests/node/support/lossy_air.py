@@ -10,6 +10,7 @@ from functools import cached_property, lru_cache
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.interfaces import TreeStatus
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.discovery.neighbors import Neighbors
 from roamcast.node.core.link.reliable.channels import ChannelManager
@@ -74,6 +75,7 @@ class Host:
         self.local = Peer(node, epoch)
         self.config = NodeConfig(**config)
         self.env = self
+        self.layers = Layers()
         self.random = random.Random(f"{node}.{epoch}.{air.random.random()}")
         self.counter = 0
         self.running = True
@@ -95,14 +97,8 @@ class Host:
         self.lost_unicasts: list[NodeId] = []
         self.overheard: list[tuple[NodeId, wire.Message]] = []
         self.neighbors = Neighbors(self, self, self.monitor, is_idle=lambda: self.is_idle)
-        self.links = ChannelManager(
-            self,
-            self.neighbors,
-            self,
-            self.monitor,
-            self.lost_unicasts.append,
-            lambda *data: self.overheard.append(data),
-        )
+        self.links = ChannelManager(self, self.neighbors, self, self.monitor, self.lost_unicasts.append)
+        self.links.on_overheard = lambda *data: self.overheard.append(data)
         self.handlers = {**self.neighbors.hop_handlers, **self.links.hop_handlers}
         air.hosts[node] = self
 

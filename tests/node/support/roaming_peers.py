@@ -7,8 +7,8 @@ from types import SimpleNamespace
 from roamcast.node import wire
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
-from roamcast.node.core.roaming.device import Device
 from roamcast.node.core.roaming.sessions import Sessions
+from roamcast.node.device import Device
 from roamcast.node.filters import parse
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
 from roamcast.node.types import LinkId, Peer
@@ -110,19 +110,9 @@ class LoneSessions(IdealChannels):
         self.two_way = dict.fromkeys(self.tree_links)
         self.subscribed = set()  # (hop, hash)
         parts = PartHost(NodeServices(endpoint=self, neighbors=self))
-        self.sessions = Sessions(self, self, self, self, self, None, None, self, parts)
-        self.drain = SessionDrain(self, self, self, None, self.synchronized_links, self.sessions, None)
+        self.sessions = Sessions(self, self, self, self, self, None, None, parts)
+        self.drain = SessionDrain(self, self, self, None, self.synchronized_links, self.sessions)
         self._attach_sequences = count(1)
-
-    # ---- the broker
-    def greeting(self):
-        return []
-
-    def session_subscribed(self, session, filters):
-        pass
-
-    def session_served(self, session, waited):
-        pass
 
     # ---- the routing, the tree and the neighbors
     def subscribe_all(self, hop, filters):

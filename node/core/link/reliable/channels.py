@@ -101,9 +101,8 @@ class ChannelManager(Component):
         listener: LinkListener,
         monitor: CongestionMonitor,
         on_lost_unicast: Callable[[NodeId], None] = lambda node: None,
-        on_overheard: Callable[[NodeId, wire.Message], None] | None = None,
     ) -> None:
-        """`on_lost_unicast` gets the destination. `on_overheard` gets the sender and content of DATA for others."""
+        """`on_lost_unicast` gets the destination."""
         super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
@@ -118,7 +117,7 @@ class ChannelManager(Component):
         self._monitor = monitor
         self._bundler = Bundler(endpoint, self._links.values(), monitor, self._set_retransmit_timer)
         self._on_lost_unicast = on_lost_unicast
-        self._on_overheard = on_overheard
+        self.on_overheard: Callable[[NodeId, wire.Message], None] | None = None  # for DATA between other nodes
         self._pacer = Pacer(monitor)
         self._paced: dict[Channel, None] = {}  # waiting for the pacer's timer
         self._aggregate_bytes = aggregate_bytes(self._config.data_rate)
@@ -474,8 +473,8 @@ class ChannelManager(Component):
                     self._reordering.submit(self._deliver_buffered(channel), channel)
             self._schedule_ack(channel)
             return
-        if self._on_overheard is not None and type(message) is wire.Data:
-            self._on_overheard(sender.node, message.message)
+        if self.on_overheard is not None and type(message) is wire.Data:
+            self.on_overheard(sender.node, message.message)
 
     def _on_once(self, sender: Peer, message: wire.Once) -> None:
         for node, link_token in message.recipients:

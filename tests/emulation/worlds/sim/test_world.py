@@ -7,7 +7,7 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.observe import observe
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim import world
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from tests.support import runs
 from tests.support.inputs.scenarios import chain, flow
 

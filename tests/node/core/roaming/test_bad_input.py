@@ -8,6 +8,7 @@ import pytest
 from roamcast.node import schema, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming import handoff, sessions
@@ -391,7 +392,8 @@ def test_broker_messages_from_a_device_are_dropped():
 
 def test_sessions_draw_no_random_numbers_without_devices():
     endpoint = SimpleNamespace(local=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
+    endpoint.layers = Layers()
     before = endpoint.env.random.getstate()
     parts = PartHost(NodeServices(endpoint=endpoint, neighbors=None))
-    sessions.Sessions(endpoint, None, None, None, None, None, None, None, parts)
+    sessions.Sessions(endpoint, None, None, None, None, None, None, parts)
     assert endpoint.env.random.getstate() == before

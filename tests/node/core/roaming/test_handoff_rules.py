@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.roaming import handoff
 from roamcast.node.core.roaming.buffer import MIN_ENTRY_BYTES, Entry
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
@@ -350,7 +351,7 @@ def test_a_stopping_broker_without_a_tree_routes_its_sessions_and_records_what_d
     broker = LoneSessions()
     broker.etx = {1: 2.0, 2: 1.0}.get
     router = SimpleNamespace(send_paced=send_paced, is_sending=lambda node: node == 2)
-    drain = SessionDrain(broker, broker, broker, router, list, broker.sessions, None)
+    drain = SessionDrain(broker, broker, broker, router, list, broker.sessions)
     away_with(broker, range(1, 67))
     assert not drain.is_sending()
     drain.transfer()
@@ -395,8 +396,14 @@ def test_a_batch_fills_its_bytes_and_a_larger_event_goes_alone():
 
 
 def test_a_fetched_batch_loses_its_forged_events_and_dates_its_late_ones_by_the_local_clock():
-    verifier = SimpleNamespace(verify=lambda message, sender: sender == 4 and message != event(2))
-    entries = handoff.entries_of([event(1), event(2), wire.Late(2500, event(3))], 4, verifier, 900.0)
+    class Verifier(Layer):
+        def admits(self, message, previous_hop):
+            return previous_hop == 4 and message != event(2)
+
+    broker = LoneSessions()
+    broker.layers.add(Verifier())
+    broker.run_until(900.0)
+    entries = handoff.entries_of([event(1), event(2), wire.Late(2500, event(3))], 4, broker)
     assert [entry.buffered for entry in entries] == [BufferedEvent(event(1)), BufferedEvent(event(3), 897.5)]
 
 

@@ -26,7 +26,7 @@ class MeshBroker(LoneSessions):
         router = SimpleNamespace(send=lambda hop, message: self.routed.append((hop, message)))
         load = SimpleNamespace(count_unicast=lambda size: AIRTIME)
         budget = SimpleNamespace(request=self.turns.append, charge=self.charges.append, load=load)
-        self.handoffs = MeshHandoffs(self, self, self, self, self.sessions, None, self, router, budget)
+        self.handoffs = MeshHandoffs(self, self, self, self, self.sessions, self, router, budget)
         self.sessions.handoffs = self.handoffs
 
     def hear_stop(self, stop, is_nearby=False):

@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.roaming.buffer import MIN_ENTRY_BYTES
 from roamcast.node.core.roaming.keepalive import MAX_MISMATCHES, state_digest
 from roamcast.node.filters import parse
@@ -224,13 +225,15 @@ def test_the_records_of_a_session_name_its_device_its_previous_brokers_and_its_e
     assert broker.recorded("session_closed", "device", "attach_sequence", "reason", "events") == [(11, 2, "left", 3)]
 
 
-def test_the_broker_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_before_ready():
+def test_a_layer_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_before_ready():
     broker = LoneSessions()
     calls = []
     greeting = wire.Settled(1, 1)
-    broker.greeting = lambda: [greeting]
-    broker.session_subscribed = lambda session, filters: calls.append(filters)
-    broker.session_served = lambda session, waited: calls.append(waited)
+    layer = Layer()
+    layer.greeting = lambda: [greeting]
+    layer.subscribed = lambda hop, filters, resumes: calls.append(filters)
+    layer.session_served = lambda hop, timed_out: calls.append(timed_out)
+    broker.layers.add(layer)
     session = broker.attach([(1, 77, 0)])
     broker.from_device(wire.Want((WANTED, OTHER)))
     session.deliver(event(1))

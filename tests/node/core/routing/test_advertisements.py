@@ -18,12 +18,11 @@ from roamcast.node.core.routing.damage import Damage
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.core.routing.resync import MAX_DIGESTS
 from roamcast.node.core.routing.table import batches
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.host.recording.journal import JournaledBroker, open_journal
 from roamcast.node.host.recording.journal_replay import replay
 from tests.node.support.radio_world import RadioWorld, chain
-from tests.node.support.reconcile.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS, TreeWorld
 
 WINDOW = 4.0  # s of backfill, and of lingering
 

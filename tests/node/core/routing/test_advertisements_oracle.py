@@ -5,9 +5,9 @@ from functools import partial
 import pytest
 
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.routing_core import RECONCILERS
 from tests.node.support.reconcile import histories
 from tests.node.support.reconcile.advertised_histories import AdvertisedHistory, drawn
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 FORWARDINGS = ("simple", "identity", "covering", "merging")
 

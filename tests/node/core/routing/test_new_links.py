@@ -126,7 +126,7 @@ def test_a_late_event_keeps_aging_in_the_cache():
     core.env.time += 1.0
     core.routing.add_link(NEW)
     core.routing.handle_sub(NEW, [A], round(5 / SINCE_UNIT))
-    core.routing.link_handlers[wire.EventRequest](NEW, wire.EventRequest(1))
+    core.link_handlers[wire.EventRequest](NEW, wire.EventRequest(1))
     (late,) = sent(core, wire.Late)
     assert late.age >= 5000
 

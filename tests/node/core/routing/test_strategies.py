@@ -10,13 +10,13 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.event import EventForwarding
 from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.core.routing.reconciler import LinksOnly
 from roamcast.node.core.routing.strategy import MAX_HOPS
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import histories
-from tests.node.support.reconcile.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS, TreeWorld
 from tests.support.examples import examples
 
 BLACK = parse('kind = "black"')
@@ -250,7 +250,7 @@ def test_compatible_components_are_accepted():
     for reconcile in ("strawman", "timed"):
         assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).conflicts())
         for strategy in ("event", "hierarchical"):
-            assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].core.reconciler) is Strawman
+            assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].core.reconciler) is LinksOnly
 
 
 @pytest.mark.parametrize(

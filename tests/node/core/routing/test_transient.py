@@ -9,12 +9,12 @@ import pytest
 
 from roamcast.node.core.routing import tree_strategy
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.layers.backfill import RecentEvents
 from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
 from tests.node.support.reconcile.transient_oracle import (
     exchange,
 )
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 FLUSHES = ("broadcast", "piggyback", "path")
 

@@ -149,7 +149,7 @@ def test_a_request_on_the_wrong_channel_is_dropped_and_a_lost_neighbor_closes_bo
     host, _ = offering()
     host.receive(2, wire.Contact(7, False), data(7, wire.EventRequest(1)))
     assert host.drops == {"misplaced": 1}
-    host.carrier.neighbor_down(PEER, "silent")
+    host.carrier.neighbor_down(PEER)
     assert tokens(host) == []
 
 
@@ -158,7 +158,7 @@ def test_neighbors_wait_in_line_for_the_budget_and_a_lost_one_leaves_the_line():
     host.budget.may_speculate = lambda: True
     host.budget.charge(1.0)
     host.wait(0.125)
-    host.carrier.neighbor_down(Peer(3, 1), "silent")
+    host.carrier.neighbor_down(Peer(3, 1))
     contacted = []
     for _ in range(3):
         count = len(host.sent)

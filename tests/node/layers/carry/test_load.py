@@ -42,7 +42,7 @@ def handshakes(peers, **config):
     for _ in range(11):
         for _ in range(100):
             host.contacts.poll(PEER)
-            host.carrier.neighbor_down(PEER, "silent")
+            host.carrier.neighbor_down(PEER)
         counts.append(len(host.messages(wire.Contact)))
         host.wait(1)
     return counts[0], counts[-1] - counts[0]
@@ -60,7 +60,7 @@ def test_contacts_wait_for_the_budget_and_then_start_unless_the_neighbor_is_gone
     host.budget.charge(1.0)
     host.wait(1)
     assert not host.sent
-    host.carrier.neighbor_down(host.neighbors.two_way.pop(PEER.node), "silent")
+    host.carrier.neighbor_down(host.neighbors.two_way.pop(PEER.node))
     host.wait(10)
     assert sorted(node for _, node, _ in host.sent) == [3, 4]
 

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcast.node.core.roaming.device import STOP_DEADLINE, STOP_POLL_INTERVAL
+from roamcast.node.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from roamcast.node.layers.durable.chain_table import ChainTable
 from roamcast.node.layers.durable.gap import Gap
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, LINGER

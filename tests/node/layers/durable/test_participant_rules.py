@@ -5,6 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
 from roamcast.node.layers.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY, TRIGGERS
+from roamcast.node.types import Peer
 from tests.node.support.recovery.durable_world import READER, DurableWorld
 from tests.node.support.recovery.lone_subscriber import PUBLISHER, cursor_at, heartbeat, log_request
 
@@ -81,12 +82,12 @@ def test_a_greeting_starts_the_heartbeats_but_does_not_replace_a_later_heartbeat
 def test_an_attachment_announces_the_log_at_once_until_the_triggers_are_used_up():
     node = Node()
     node.publish()
-    node.durable.announce_now()
+    node.durable.admitted()
     assert not node.outgoing
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     counts = []
     for _ in range(4):
-        node.durable.announce_now()
+        node.durable.admitted()
         counts.append(len(node.take(wire.Heartbeat)))
     assert counts == [1, 1, 1, 0]
 
@@ -166,7 +167,7 @@ def test_only_a_neighbor_whose_heartbeats_were_not_heard_is_greeted(neighbor, he
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     node.run(2)
     node.outgoing.clear()
-    node.durable.neighbor_up(neighbor)
+    node.durable.neighbor_up(Peer(neighbor, 1))
     node.run(TRIGGER_DELAY)
     assert len(node.take(wire.Heartbeat)) == heartbeats
 

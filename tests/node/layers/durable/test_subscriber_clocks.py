@@ -32,7 +32,6 @@ class Reader(BudgetNode):
             uptime=lambda: UPTIME + SCALE * (self.time - START),
             scheduler=FetchScheduler(self, self._send, self.budget, lambda: 1),
             locator=self.locator,
-            signatures=None,
             on_filters_changed=lambda filters, is_new: None,
         )
         self.subscriber = Subscriber(context, "reader", OwnFilters(0, 1), self.updates.append, max_wait)

@@ -222,7 +222,9 @@ class NodeClient:
 
     def _received(self, event, recovered):
         options = options_of(event)
-        value = options.key and self._broker.carrier and self._broker.carrier.retained.get(options.key)
+        value = (
+            options.key and self._broker.carrying.carrier and self._broker.carrying.carrier.retained.get(options.key)
+        )
         age = self._broker.env.now() - value.entry.published_at if value else 0
         content = id_text(event), unflatten(event.attributes), event.payload, event.hop_count, event.published
         return Received(*content, recovered, options.key, options.clear, age=age)
@@ -244,8 +246,8 @@ class NodeClient:
             self._checkpoint.subscribed(text, self._broker.durable.subscriber(self._name).start_of(subscription))
         if cleared:
             self._broker.clients.watch_tombstones(self._name, partial(self._deliver, recovered=True))
-        if cleared and self._broker.carrier:
-            for entry in self._broker.carrier.retained.matching([subscription], tombstones=True):
+        if cleared and self._broker.carrying.carrier:
+            for entry in self._broker.carrying.carrier.retained.matching([subscription], tombstones=True):
                 self._deliver(entry.event, recovered=True)
 
     async def connect(self):

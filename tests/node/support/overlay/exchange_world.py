@@ -10,8 +10,10 @@ from functools import cached_property, partial
 
 from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing_core import RoutingCore
+from roamcast.node.layers.backfill import create_backfill
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -34,6 +36,7 @@ class Core(RoutingCore):
         self.env = Env(world, node, 1)
         self.channels = {}  # open link -> [sent, received]
         self.notifications = deque()  # undelivered notifications of the tree
+        self.layers = Layers()
         super().__init__(
             endpoint=self,
             channels=self,
@@ -42,6 +45,7 @@ class Core(RoutingCore):
             create_tree=partial(Scripted, node, world.script),
             exchanges=True,
         )
+        self.add(create_backfill(self))
         self.clients = LocalClients(self, self.routing, None)
         self.start()
 

@@ -9,15 +9,20 @@ from collections import deque
 from functools import cached_property, partial
 
 from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node.config import NodeConfig
+from roamcast.node.config import NodeConfig, implementations
+from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
-from roamcast.node.core.routing_core import RECONCILERS, RoutingCore
+from roamcast.node.core.routing_core import RoutingCore
+from roamcast.node.layers.backfill import create_backfill
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+
+# The protocols. With "none", the tables are wrong until a refresh, and the network never falls quiet.
+RECONCILERS = {name: cls for name, cls in implementations("reconcile").items() if name != "none"}
 
 TICK = 0.01  # s that a step takes
 
@@ -77,6 +82,7 @@ class Core(RoutingCore):
         self.counts = {}  # link -> [sent, received]
         self.drops = []
         self.delivered = []  # (client, event)
+        self.layers = Layers()
         super().__init__(
             endpoint=self,
             channels=self,
@@ -86,6 +92,7 @@ class Core(RoutingCore):
             strategy=strategy,
             reconciler=reconciler,
         )
+        self.add(create_backfill(self))
         self.clients = LocalClients(self, self.routing, self.routing if config.advertisements == "on" else None)
 
     # services

@@ -36,7 +36,6 @@ class CarrierHost(LoneHost):
                 tree=SimpleNamespace(status=self.tree_status),
                 store=EventCache(self),
                 database=Database(self, 1),
-                signatures=None,
                 tree_links=lambda: self.tree_links,
                 subscribers=lambda attributes: self.clients,
                 was_routed=lambda event, published_at: event.sequence in self.routed,

@@ -8,7 +8,8 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
-from roamcast.node.core.roaming.device import TOKEN_BYTES, Device
+from roamcast.node.core.roaming.device import TOKEN_BYTES
+from roamcast.node.device import Device
 from roamcast.node.filters import parse
 from roamcast.node.host.control.protocol import BEFORE_BOOT
 from roamcast.node.storage import LOG, StorageError

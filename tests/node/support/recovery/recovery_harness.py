@@ -7,9 +7,9 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.event_cache import EventCache
 from roamcast.node.core.routing.duplicates import SeenEvents
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.filters import parse
-from roamcast.node.gossip import Context
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

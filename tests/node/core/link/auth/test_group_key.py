@@ -15,7 +15,7 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.auth import challenge
 from roamcast.node.core.link.auth.keys import Key, Keyring
-from roamcast.node.core.roaming.device import Device
+from roamcast.node.device import Device
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport, source
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import JournalError, replay

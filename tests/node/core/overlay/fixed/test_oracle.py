@@ -6,8 +6,8 @@ import pytest
 
 from roamcast.node.core.overlay.fixed.repair import Repair
 from roamcast.node.core.overlay.fixed.tree import Adoption, BoundedJoin
-from roamcast.node.core.routing_core import RECONCILERS
 from tests.node.support.overlay.fixed_world import FixedWorld, components
+from tests.node.support.reconcile.tree_world import RECONCILERS
 
 
 def know_each_other(world: FixedWorld) -> bool:

@@ -12,14 +12,13 @@ from roamcast.node.core.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.table import digest_of
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import dominates, overlaps, parse
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
 from tests.node.support.mergers import mergers
 from tests.node.support.radio_world import chain
 from tests.node.support.reconcile import histories, lease_oracle
 from tests.node.support.reconcile.lease_histories import untouched_history
-from tests.node.support.reconcile.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS, TreeWorld
 
 TEXTS = ["*", "x exists", "x > 2", "x > 5", "x < 4", "y = 1", "x > 2 and y = 1", *(f"x = {n}" for n in range(9))]
 EVENTS = [{"x": x, "y": y} for x in range(9) for y in (0, 1)] + [{"z": 1}]

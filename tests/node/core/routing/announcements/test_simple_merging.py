@@ -6,7 +6,6 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.routing.table import digest_of
-from roamcast.node.core.routing_core import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.timed import Timed
 from tests.node.support.mergers import mergers
@@ -14,7 +13,7 @@ from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile import histories
 from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.transient_oracle import exchange
-from tests.node.support.reconcile.tree_world import TreeWorld
+from tests.node.support.reconcile.tree_world import RECONCILERS, TreeWorld
 
 BOTH = pytest.mark.parametrize("forwarding", ["simple", "merging"])
 PROTOCOLS = pytest.mark.parametrize("protocol", ["strawman", "timed"])

@@ -1,0 +1,130 @@
+"""The hooks through which *layers*, our additions to the papers, extend the core. Times are in seconds."""
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+
+from roamcast.node import wire
+from roamcast.node.core.base.component import Component, LinkHandlers
+from roamcast.node.filters import Filter
+from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.wire.events import AnyEvent
+
+type EventTest = Callable[[AnyEvent], bool]
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Layer(Component):
+    """An addition to a broker or device. Only a late event has a `published_at`, which is an estimate.
+
+    Attributes:
+        device_handlers: For messages that are sent over the channel between a device and its broker.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.device_handlers: LinkHandlers = {}
+
+    # ---- the radio
+    def beacon_messages(self) -> Sequence[wire.Message]:
+        """Return the messages to broadcast in this `hello_interval`, with the beacon if one is due."""
+        return ()
+
+    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+        """Called for each beacon of a two-way neighbor."""
+
+    def uses_contacts(self) -> bool:
+        """Return whether the layer serves passing neighbors. That takes beacons, but no tree with them."""
+        return False
+
+    def tracks_links(self) -> bool:
+        """Return whether the layer needs to learn quickly of new and broken links. If none does, beacons back off."""
+        return False
+
+    def overheard(self, sender: NodeId, message: wire.Message) -> None:
+        """Called for a message of a tree link between other nodes."""
+
+    def admits(self, message: wire.Message, previous_hop: NodeId) -> bool:
+        """Return False to drop a received event, or a message that wraps one, before anything else sees it."""
+        return True
+
+    # ---- the routing
+    def routed(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
+        """Called for each event that is new to the routing, under any strategy."""
+
+    def forwarding(
+        self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]
+    ) -> None:
+        """Called for a new event on the tree, which arrived over `in_link` and is about to leave over `links`."""
+
+    def link_missed(
+        self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None
+    ) -> None:
+        """Called when a tree link may lack the matching events since a time. `only` selects further."""
+
+    def link_removed(self, link: LinkId) -> None:
+        """Called when the routing has lost a tree link."""
+
+    def has_backlog(self, link: LinkId) -> bool:
+        """Return whether the layer has yet to send events over a tree link."""
+        return False
+
+    # ---- clients. A `hop` is a local client's name, or that of a device's session.
+    def published(self, event: wire.Event) -> wire.Event:
+        """Return a local publication as it is to be routed. May refuse it with RequestError."""
+        return event
+
+    def subscribed(self, hop: str, filters: list[Filter], resumes: bool) -> None:
+        """Called when a client's filters have entered the routing. `resumes`: they continue earlier subscriptions."""
+
+    def detached(self, client: str) -> None:
+        """Called when a local client has left."""
+
+    def publication_time(self, published_at: float) -> float:
+        """Return the time that counts for the delivery of a late event."""
+        return published_at
+
+    def is_new_for(self, hop: str, event: AnyEvent) -> bool | None:
+        """Return whether a client is to get an event, or None to leave that to its duplicate filter."""
+        return None
+
+    def greeting(self) -> list[wire.Message]:
+        """Return the messages with which a broker begins to serve a device."""
+        return []
+
+    def session_served(self, hop: str, timed_out: bool) -> None:
+        """Called at a broker when a device's handoff has ended, and its events flow."""
+
+    def admitted(self) -> None:
+        """Called at a device when its broker serves it, before its waiting publications leave."""
+
+
+class Layers:
+    """A node's layers, in the order in which their hooks run."""
+
+    def __init__(self) -> None:
+        self._layers: list[Layer] = []
+        self._by_hook: dict[str, list[Layer]] = {}
+        self._checkers = self.with_hook("admits")
+
+    def __iter__(self) -> Iterator[Layer]:
+        return iter(self._layers)
+
+    def add(self, layer: Layer) -> None:
+        self._layers.append(layer)
+        for hook, layers in self._by_hook.items():
+            if _overrides(layer, hook):
+                layers.append(layer)
+
+    def with_hook(self, hook: str) -> list[Layer]:
+        """Return a live list of the layers that override a hook, so that a hot path skips the others."""
+        if hook not in self._by_hook:
+            self._by_hook[hook] = [layer for layer in self._layers if _overrides(layer, hook)]
+        return self._by_hook[hook]
+
+    def admit(self, message: wire.Message, previous_hop: NodeId) -> bool:
+        """Return whether every layer admits a received message."""
+        return all(layer.admits(message, previous_hop) for layer in self._checkers)
+
+
+def _overrides(layer: Layer, hook: str) -> bool:
+    return getattr(type(layer), hook) is not getattr(Layer, hook)

@@ -1,0 +1,75 @@
+"""The device that a roaming client runs: the core (core/roaming/device.py) with its layers."""
+
+from collections.abc import Callable
+
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.signing import SigningKeys
+from roamcast.node.core.link.endpoint import Decode
+from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.roaming.device import BaseDevice
+from roamcast.node.environment import Environment
+from roamcast.node.filters import Filter
+from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.participant import DurableParticipant, Message
+from roamcast.node.layers.durable.subscriber import OnUpdate
+from roamcast.node.layers.signatures import Signatures
+from roamcast.node.types import Epoch, NodeId
+
+STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
+STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
+
+
+class Device(BaseDevice):
+    """Has the inputs of `Broker`, so it runs in every world. `keys` and `signing` are as for a broker."""
+
+    def __init__(
+        self,
+        node: NodeId,
+        epoch: Epoch,
+        config: NodeConfig,
+        env: Environment,
+        decode: Decode = wire.decode,
+        token: bytes = b"",
+        keys: Keyring | None = None,
+        signing: SigningKeys | None = None,
+    ) -> None:
+        super().__init__(node, epoch, config, env, decode, token, keys)
+        self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
+        budget = RecoveryBudget(self.endpoint, self.load)
+        self.durable = DurableParticipant(
+            self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
+        )
+        self.install(self.durable, self.signatures)
+
+    def _send_durable(self, message: Message) -> bool:
+        """Return True, because only the broker knows whether it has a route."""
+        self.send_to_broker(message)
+        return True
+
+    def drain(self, done: Callable[[], object]) -> None:
+        """Call `done` once durable subscribers have fetched from the log: at once, or within `STOP_DEADLINE`."""
+        deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
+
+        def poll() -> None:
+            if self.broker is not None and self.durable.is_needed() and self.env.now() + STOP_POLL_INTERVAL < deadline:
+                self.env.call_later(STOP_POLL_INTERVAL, poll)
+            else:
+                done()
+
+        self.durable.prepare_stop()
+        poll()
+
+    # ---- inputs from durable subscribers, documented in DurableParticipant
+    def resume(self, client: str, on_update: OnUpdate, max_wait: float | None = None) -> None:
+        self.durable.resume(client, on_update, max_wait)
+
+    def seek(self, client: str, cursor: str) -> None:
+        self.durable.seek(client, cursor)
+
+    def claim(self, client: str, subscription: Filter | str, claim: Claim) -> Claim:
+        return self.durable.claim(client, subscription, claim)
+
+    def grant(self, client: str, credit: float) -> None:
+        self.durable.subscriber(client).grant(credit)

@@ -1,0 +1,138 @@
+"""Joins a carrier to its broker: which events it sees, and which of its events the broker's clients get."""
+
+from functools import partial
+
+from roamcast.node import wire
+from roamcast.node.core.base.layer import Layer
+from roamcast.node.core.broker import BaseBroker
+from roamcast.node.filters import Filter
+from roamcast.node.layers.carry.carrier import Carrier, Context
+from roamcast.node.layers.carry.retained import RetainedValues
+from roamcast.node.storage import CARRIED, Opened
+from roamcast.node.types import Peer
+from roamcast.node.wire.events import AnyEvent, untagged
+from roamcast.node.wire.options import options_of
+
+
+class Carrying(Layer):
+    """Without the setting `carry`, only the first retained event creates the `carrier`."""
+
+    def __init__(self, broker: BaseBroker) -> None:
+        super().__init__()
+        self._broker = broker
+        self._env = broker.endpoint.env
+        self._carries_all = "carrying" in broker.config.features()
+        self.carrier: Carrier | None = None
+        self.hop_handlers = {wire.Contact: self._contact_received}
+        broker.database.on_open.append(self._restore)
+        if self._carries_all:
+            self.require_carrier()
+
+    def require_carrier(self) -> Carrier:
+        if self.carrier is None:
+            broker = self._broker
+            ctx = Context(
+                endpoint=broker.endpoint,
+                neighbors=broker.neighbors,
+                channels=broker.links,
+                budget=broker.budget,
+                tree=broker.tree,
+                store=broker.store,
+                database=broker.database,
+                tree_links=broker.core.tree_links,
+                subscribers=broker.delivery.subscribers,
+                was_routed=broker.core.was_routed,
+                deliver=broker.delivery.deliver,
+                report_eviction=self._schedule_eviction,
+            )
+            self.carrier = Carrier(ctx)
+        return self.carrier
+
+    def _restore(self, opened: Opened) -> None:
+        if self.carrier is not None or self._broker.database.read(CARRIED, 0, 1):
+            self.require_carrier().restore(opened.has_rebooted)
+
+    # ---- neighbors
+    def uses_contacts(self) -> bool:
+        return self.carrier is not None
+
+    def tracks_links(self) -> bool:
+        return self._carries_all
+
+    def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+        if self.carrier is not None:
+            self.carrier.hello_received(peer, hello)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        if self.carrier is not None:
+            self.carrier.neighbor_down(peer)
+
+    def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
+        self.require_carrier().contacts.contact_received(sender, message)
+
+    # ---- events
+    def published(self, event: wire.Event) -> wire.Event:
+        """Number a retained value after the one that it replaces."""
+        if self.carrier is None or not (key := options_of(event).key):
+            return event
+        options = options_of(event)._replace(revision=self.carrier.retained.next_revision(key))
+        return event._replace(options=options.encode())
+
+    def routed(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
+        if not self._carries_all and not event.options:
+            return
+        if self.carrier is not None or options_of(event).key:
+            self.require_carrier().observe(event, published_at, published_here)
+            if published_here:  # more events may follow, and a tree delivers them sooner
+                self._broker.neighbors.end_sparse_mode()
+
+    # ---- clients
+    def is_new_for(self, hop: str, event: AnyEvent) -> bool | None:
+        """A retained value can be older than the window of a duplicate filter, so the value lists its recipients."""
+        if self.carrier is None or (value := self.carrier.retained.get(options_of(event).key)) is None:
+            return None
+        if value.supersedes(event):
+            return False
+        return value.add_recipient(hop) if hop in self._broker.clients else None
+
+    def detached(self, client: str) -> None:
+        if self.carrier is not None:
+            self.carrier.retained.remove_client(client)
+
+    def subscribed(self, hop: str, filters: list[Filter], resumes: bool) -> None:
+        """Deliver the matching retained values, after the client's request has been answered."""
+        if self.carrier is not None:
+            self._env.call_later(0.0, partial(self._deliver_retained, self.carrier.retained, hop, filters))
+
+    def _deliver_retained(self, retained: RetainedValues, hop: str, filters: list[Filter]) -> None:
+        delivery = self._broker.delivery
+        for entry in retained.matching(filters):
+            if hop in delivery.subscribers(entry.event.attributes):
+                delivery.deliver(hop, entry.event, entry.published_at)
+        for event in retained.evicted(filters):
+            self._broker.clients.report_eviction(hop, event)
+
+    def _schedule_eviction(self, event: AnyEvent) -> None:
+        """Tell the matching durable subscribers of an evicted retained value, once the store has made its room."""
+        self._env.call_later(0.0, partial(self._report_eviction, event))
+
+    def _report_eviction(self, event: AnyEvent) -> None:
+        if self.require_carrier().retained.get(options_of(event).key) is not None:  # a newer value has come
+            return
+        clients = self._broker.clients
+        for client in clients.subscribers(event.attributes, self._env.now()):
+            clients.report_eviction(client, untagged(event))
+
+    def session_served(self, hop: str, timed_out: bool) -> None:
+        """Send carried events to a device that has just attached. The device drops those that it has seen.
+
+        After a prompt handoff, the device comes from this partition and has nearly all. Under load, that must suffice.
+        """
+        if self.carrier is None:
+            return
+        session = self._broker.sessions.hops[hop]
+        if session.previous_brokers and not timed_out and self.carrier.is_loaded():
+            return
+        room = self._broker.config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
+        for entry in self.carrier.latest(session.filters.values(), room):
+            self._broker.delivery.deliver(hop, entry.event, entry.published_at)
