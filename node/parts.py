@@ -1,5 +1,6 @@
-"""The services of every part, for plug-ins (docs/reference/parts.md)."""
+"""The services of every part, and the interface of a drop policy (docs/reference/parts.md)."""
 
+from roamcast.node.core.parts.drop_policy import DropPolicy, StoredEvent
 from roamcast.node.core.parts.part import Part
 
-__all__ = ["Part"]
+__all__ = ["DropPolicy", "Part", "StoredEvent"]

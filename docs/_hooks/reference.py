@@ -439,6 +439,8 @@ GENERATORS = {
         "roamcast.node.repair", "Repair", "Search", "Candidate", "RouteRequest", "NeighborStatus"
     ),
     "handoff-classes": lambda: _api("roamcast.node.handoff", "HandoffProtocol", "Move", "SessionStatus"),
+    "drop-policy-example": lambda: _excerpt("own-parts/expiry.py"),
+    "drop-policy-classes": lambda: _api("roamcast.node.parts", "DropPolicy", "StoredEvent"),
     "selection-classes": lambda: _api("roamcast.node.handoff", "BrokerSelection", "BrokerStatus"),
     "prophet-messages": lambda: _excerpt(PROPHET, "class Destination", "    def on_start"),
     "prophet-contacts": lambda: _excerpt(PROPHET, "    def on_start", "    def rib"),

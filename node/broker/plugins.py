@@ -22,6 +22,7 @@ from roamcast.node.core.routing.tree_strategy import TreeStrategy
 from roamcast.node.device import Device
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
+from roamcast.node.parts import DropPolicy
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
 from roamcast.node.schema import encryption
@@ -67,6 +68,7 @@ _KINDS = {
     "parent_selection": _plain_kind(Repair, "roamcast.node.repair"),
     "handoff_protocol": _plain_kind(HandoffProtocol, "roamcast.node.handoff"),
     "broker_selection": _plain_kind(BrokerSelection, "roamcast.node.handoff"),
+    "cache_eviction": _plain_kind(DropPolicy, "roamcast.node.parts"),
 }
 
 

@@ -35,6 +35,7 @@ from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.core.overlay.optimize.radio_costs import RadioCosts
 from roamcast.node.core.overlay.optimize.tap import Tap
 from roamcast.node.core.overlay.tree import Tree, TreeClass
+from roamcast.node.core.parts.drop_policy import choose_entry
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.sessions import Sessions
@@ -121,6 +122,7 @@ class BaseBroker(Node):
         self.tree = core.tree
         self.routing = core.routing
         self.store = core.store
+        self._create_drop_policy()
         self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
         self.optimizer = self._create_optimizer()
         self.spare_search: SpareSearch | None = None
@@ -153,6 +155,12 @@ class BaseBroker(Node):
             parts=self.parts,
         )
         return TREES[self.config.tree](ctx)
+
+    def _create_drop_policy(self) -> None:
+        if cls := implementations("cache_eviction").get(self.config.cache_eviction):
+            policy = self.parts.allocate(cls, "recovery")
+            policy.__init__()
+            self.store.drop_policy = partial(choose_entry, policy)
 
     def _create_optimizer(self) -> Optimizer | None:
         if self.config.optimize == "none":

@@ -11,7 +11,7 @@ class starves another.
 
 import math
 from collections import OrderedDict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from operator import attrgetter
 from typing import Final
@@ -58,6 +58,7 @@ class EventCache:
         config = node.config
         self.max_bytes = config.cache_bytes
         self.bytes = 0
+        self.drop_policy: Callable[[Iterable[CachedEvent]], CachedEvent] | None = None  # of a plug-in
         self.on_remove: list[Callable[[CachedEvent], None]] = []
         # Gossip alone follows costa-epidemic-reliability, section 5: events in transit never displace local ones.
         self._transit_first = (
@@ -220,7 +221,7 @@ class EventCache:
             candidates = iter(pool.entries.values())
             if self._node.config.cache_eviction == "random":
                 candidates = islice(candidates, self._node.env.random.randrange(len(pool.entries)), None)
-            entry = next(candidates)
+            entry = next(candidates) if self.drop_policy is None else self.drop_policy(candidates)
             if entry.added_at > self._evicted_until:
                 self._evicted_until = entry.added_at
             self._remove(entry)
