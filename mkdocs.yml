@@ -69,6 +69,7 @@ nav:
           - how-to/deploy/replay-a-walk.md
           - how-to/deploy/fixed-networks.md
       - Analysis:
+          - how-to/analyse/report.md
           - how-to/analyse/analysis.md
           - how-to/analyse/captures.md
           - how-to/analyse/clusters.md

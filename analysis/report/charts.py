@@ -202,16 +202,16 @@ def fragments(samples: pd.DataFrame, radio_known: bool) -> Drawing:
         return _export(axes, "Tree fragments over time", counts.reset_index(names="t_s"))
 
 
-def seeking_times(percentiles: np.ndarray) -> Drawing:
-    """Draw the distribution of the time from detecting a lost link to joining, from its percentiles in seconds."""
-    with _axes("time since the break was noticed (s)") as axes:
+def durations(percentiles: np.ndarray, name: str) -> Drawing:
+    """Draw the distribution of a duration with this name, from its percentiles 0 to 100 in seconds."""
+    with _axes(f"{name} (s)") as axes:
         _plot_shares(axes, percentiles, _QUANTILES, REPAIR)
         axes.set_xlim(left=0)
         if percentiles[-1] > 4 * percentiles[95]:
             axes.set_xlim(right=2 * percentiles[95])
             _note_clipping(axes, f"The longest, {format_seconds(percentiles[-1])},")
         data = {"percentile": range(101), "seconds": percentiles}
-        return _export(axes, "Cumulative distribution of the seeking time", data)
+        return _export(axes, f"Cumulative distribution of the {name}", data)
 
 
 def outages(durations: np.ndarray, survival: np.ndarray) -> Drawing:

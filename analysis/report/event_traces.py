@@ -52,7 +52,8 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
             area has `area` (m). An event in `losses` or `slow` has `actions` (time, host, outcome, detail), the hosts
             that have `not_forwarded` it, and whether `sent` is `complete`.
         losses, slow: `t`, `event`, `node`, `client`, `reason`, `detail`, the failed hop `near` and `far`, the `path`
-            through the tree at time `t`, the `latency` of a delivery, and the `disruption`. Unknown values are None.
+            through the tree at time `t`, the `latency` of a delivery, the `disruption`, and the `part` of the budget.
+            Unknown values are None.
         lost: The number of lost pairs in the whole run.
     """
     tables = result.tables
@@ -186,7 +187,7 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
 
 def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
-    return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption")} | {
+    return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption", "part")} | {
         "reason": pair["reason"] or (None if pair["in_time"] else SUBSCRIBER_DOWN),
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": ticks(pair["published"]),

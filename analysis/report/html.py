@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.definitions.facts import Sent, share
-from roamcast.analysis.definitions.reasons import SUBSCRIBER_DOWN
+from roamcast.analysis.definitions.reasons import PARTS, SUBSCRIBER_DOWN
 from roamcast.analysis.definitions.registry import METRICS, compute_metrics
 from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
@@ -94,6 +94,9 @@ def render(result: RunResult) -> str:
         suppliers=recovery.by_supplier(result.recoveries),
         samples=len(within(result.shape, run.window)),
         searches=result.repairs.to_dict("records"),
+        interruptions=result.tables.read("interruptions").sort_by([("seconds", "descending")]).to_pylist(),
+        budget=result.budget.to_dict("records"),
+        parts=PARTS,
         disruptions=disruption_tables(costliest_disruptions(result.tables), run.hosts),
         reconciler=run.scenario.get("node", {}).get("reconcile") if "SUB" in set(result.sent["type"]) else None,
         lost_links=result.links.lost,
@@ -139,12 +142,14 @@ def _draw_charts(
         drawn["load"] = charts.channel_load(channel, width)
     if "radio_wait_s" in channel or "node_wait_s" in channel:
         drawn["queueing"] = charts.queueing(channel, width)
+    if len(seconds := result.interruptions["seconds"].dropna()):
+        drawn["interruptions"] = charts.durations(np.percentile(seconds, range(101)), "duration of an interruption")
     if run.treeless:
         return drawn
     if len(result.shape) and result.shape["hosts"].max() > 0:
         drawn["shape"] = charts.fragments(result.shape, run.radio_known)
     if len(result.seeking_times):
-        drawn["seeking"] = charts.seeking_times(result.seeking_times)
+        drawn["seeking"] = charts.durations(result.seeking_times, "time since the break was noticed")
     outages = result.disruptions.query("in_window").dropna(subset="outage_seconds").sort_values("outage_seconds")
     if len(outages):
         durations = outages["outage_seconds"].to_numpy(float)

@@ -35,9 +35,9 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
 
     The data has these keys:
         disruptions: The marks, the costliest first. Each has its `id`, `kind`, `title` and `facts`, the start `t`, the
-            `end`, the `lost` pairs, and maybe a `diagram`. Each entry of `cutOff` has a host and the time until which
-            it was cut off, and each of the lost `links` two hosts and such a time. Each of the `newLinks` has two
-            hosts and two times.
+            `end`, its `avoidable` cost in words, the avoidably `lost` pairs, whether most of its time `isPhysics`, and
+            maybe a `diagram`. Each entry of `cutOff` has a host and the time until which it was cut off, and each of
+            the lost `links` two hosts and such a time. Each of the `newLinks` has two hosts and two times.
         disruptionCount: The number of all.
         labels: The texts of the diagrams' steps.
         meanings: What each message type in the diagrams means.
@@ -59,7 +59,7 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     meanings: dict[str, str] = {}
     remaining = MAX_BYTES
     for row in rows[:MAX_MARKS]:
-        facts = sequence_text.facts(row, losses[row["id"]], run.hosts)
+        facts = sequence_text.facts(row, losses[row["id"]], run.hosts, list(activities[row["id"]]))
         marks.append(_encode_mark(history, row) | {"facts": facts})
         if remaining < 0:
             continue
@@ -101,7 +101,9 @@ def _encode_mark(history: History, row: Row) -> dict[str, Any]:
         "title": sequence_text.title(row, history.run.hosts),
         "t": ticks(row["broke"]),
         "end": ticks(end),
-        "lost": row["lost_pairs"],
+        "avoidable": sequence_text.avoidable_cost(row),
+        "lost": row["lost_pairs"] if row["avoidable_pairs"] is None else row["avoidable_pairs"],
+        "isPhysics": (row["no_path_seconds"] or 0) > (row["protocol_seconds"] or 0),
         "cutOff": [(host, ticks(until)) for host, until in _cut_off(row, end)],
         "links": [(*ends, ticks(row["bypassed"] or end)) for ends in lost],
         "newLinks": [(i, j, ticks(up), ticks(down)) for i, j, up, down in _new_links(history, row)],
@@ -147,7 +149,7 @@ def _encode_diagram(diagram: Diagram, labels: dict[str, int]) -> dict[str, Any]:
         "steps": steps,
         "omitted": len(diagram.steps) - len(steps),
     }
-    return encoded | ({"caption": sequence_text.NO_CAPTURES} if diagram.messages is None else {})
+    return encoded | ({"caption": sequence_text.caption(diagram)} if diagram.messages is None else {})
 
 
 def _abridge(diagram: Diagram) -> list[Note | Arrow]:

@@ -8,10 +8,11 @@ from roamcast.analysis.disruptions.text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_cost, format_seconds
 from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Arrow, Diagram
-from roamcast.analysis.sequences.notes import Note
-from roamcast.analysis.sequences.replacements import Replacement, Row
+from roamcast.analysis.sequences.notes import Note, counted
+from roamcast.analysis.sequences.replacements import Replacement, Row, lacks_tree
 
 NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts' records without their messages."
+NO_TREE = "Without a tree, the routing messages name no break, so the diagram shows none."
 MAX_NAMED = 3  # A list names this many hosts, and counts more.
 MAX_CUT_OFF = 6  # the same for the hosts that a disruption cut off
 MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads to the next.
@@ -19,6 +20,7 @@ MIN_COLUMN = 4  # This many characters hold a lifeline and the arrow that leads 
 _LATER_TIMES = {
     "noticed": "noticed",
     "bypassed": "bypassed",
+    "restarted": "restarted",
     "joined": "joined",
     "reconciled": "routes right",
     "cleaned": "stale gone",
@@ -31,7 +33,10 @@ def title(disruption: Row, names: Names) -> str:
     outcome = disruption["outcome"]
     new_host = disruption["new_host"]
     new_peer = disruption["new_peer"]
-    text = f"{describe(disruption, names)}, until {OUTCOMES[outcome]}"
+    split = " and the network split" if disruption["kind"] == "link" and is_partition(disruption) else ""
+    text = f"{describe(disruption, names)}{split}, until {OUTCOMES[outcome]}"
+    if outcome == "open" and disruption["bypassed"] is not None and disruption["restarted"] is None:
+        return f"{describe(disruption, names)} for good, and was bypassed"
     if outcome == "formed" and disruption["host"] is None and new_host is not None:
         return f"{text}, host {_name(new_host, names)} last"
     if outcome in ("handoff", "reattachment"):
@@ -40,6 +45,38 @@ def title(disruption: Row, names: Names) -> str:
     if outcome in ("repair", "merge", "exchange"):
         return f"{text} over {_name(new_host, names)}–{_name(new_peer, names)}"
     return text
+
+
+def is_partition(disruption: Row) -> bool:
+    """Return whether a lost link or contact left its two sides without any radio path for some time."""
+    return disruption["kind"] == "partition" or (disruption["kind"] == "link" and bool(disruption["no_path_seconds"]))
+
+
+def phases(disruption: Row) -> str:
+    """Return the parts of the protocol's time, such as "detection 250 ms, search unknown"."""
+    names = ["search"] if disruption["kind"] == "startup" else ["detection", "search"]
+    if disruption["kind"] == "host" and disruption["detection_seconds"] is None:
+        names = ["bypass"]  # the sum of the two
+    if disruption["restarted"] is not None or disruption["return_seconds"] is not None:
+        names.append("return")
+    return ", ".join(f"{name} {_duration(disruption[f'{name}_seconds'])}" for name in names)
+
+
+def avoidable_cost(disruption: Row) -> str:
+    """Return what a better protocol could have saved, such as "2 lost pairs and 1.20 s of delay"."""
+    if disruption["avoidable_pairs"] is None:
+        return "unknown"
+    lost = disruption["avoidable_pairs"]
+    delay = disruption["avoidable_delay"]
+    costs = [lost and counted(lost, "lost pair"), delay and f"{format_seconds(delay)} of delay"]
+    return " and ".join(filter(None, costs)) or "nothing"
+
+
+def caption(diagram: Diagram) -> str:
+    """Return why a diagram has no messages, or ""."""
+    if diagram.messages is not None:
+        return ""
+    return NO_TREE if diagram.disruption and lacks_tree(diagram.disruption) else NO_CAPTURES
 
 
 def replacement_title(replacement: Replacement, names: Names) -> str:
@@ -72,20 +109,29 @@ def traffic(disruption: Row, unit: str) -> int | None:
     return None if None in counts else sum(counts)
 
 
-def facts(row: Row, losses: Mapping[int, int], names: Names) -> list[tuple[str, str]]:
-    """Return the name and value of the times and counts of a disruption, given its lost pairs by host."""
-    found = [("cut off", f"{cut_off(row, names) or 'nobody'}, at {row['broke']:.3f} s")]
+def facts(
+    row: Row, losses: Mapping[int, int], names: Names, steps: Sequence[Replacement] = ()
+) -> list[tuple[str, str]]:
+    """Return the name and value of the times and counts of a disruption, given its lost pairs by host and its steps."""
+    broke = row["broke"]
+    is_route = row["kind"] == "route"
+    found = [("affected" if is_route else "cut off", f"{cut_off(row, names) or 'nobody'}, at {broke:.3f} s")]
+    if row["no_path_seconds"]:
+        state = "with the host down or out of range" if row["kind"] == "host" else "without a radio path"
+        found.append(("physics", f"{format_seconds(row['no_path_seconds'])} {state}"))
+    protocol = row["protocol_seconds"]
+    found.append(("protocol", "unknown" if protocol is None else f"{format_seconds(protocol)}: {phases(row)}"))
+    if elections := [step for step in steps if step.outcome == "elected"]:
+        leaders = _list_hosts([step.host for step in elections], names)
+        found.append(("new leader", f"{leaders}, after {format_seconds(elections[-1].end - broke)}"))
     for column, name in _LATER_TIMES.items():
         if row[column] is not None:
-            found.append((name, f"after {format_seconds(row[column] - row['broke'])}"))
-        elif column == "joined":
+            found.append((name, f"after {format_seconds(row[column] - broke)}"))
+        elif column == "joined" and not is_route:
             found.append((name, f"not within {format_seconds(row['seconds'])}"))
-    if row["no_path_seconds"]:
-        times = (format_seconds(row[column]) for column in ("no_path_seconds", "protocol_seconds"))
-        found.append(("radio path", "none for {}, and one for {}".format(*times)))
     if messages := traffic(row, "messages"):
         found.append(("messages", f"{messages:,}, with {traffic(row, 'bytes'):,} B"))
-    found.append(("pairs", format_cost(row)))
+    found += [("pairs", format_cost(row)), ("avoidable", avoidable_cost(row))]
     if losses:
         most = Counter(losses).most_common()
         parts = [f"{_name(host, names)} ({count:,})" for host, count in most[:MAX_NAMED]]
@@ -122,9 +168,11 @@ def format_disruptions(rows: Sequence[Row], names: Names) -> Iterator[str]:
     """Yield a line for each row of `disruptions`."""
     width = max(len(row["id"]) for row in rows)
     for row in rows:
-        duration = format_seconds(row["seconds"])
-        when = f"{row['broke']:7.2f} s  for {duration:>7}"
-        yield f"  {row['id']:<{width}}  {when}  {title(row, names)}; pairs: {format_cost(row)}"
+        when = f"{row['broke']:7.2f} s  protocol {_duration(row['protocol_seconds']):>8}"
+        cost = format_cost(row)
+        if row["lost_pairs"] and row["avoidable_pairs"] is not None:
+            cost += f"; avoidable losses: {row['avoidable_pairs']:,}"
+        yield f"  {row['id']:<{width}}  {when}  {title(row, names)}; pairs: {cost}"
 
 
 def format_replacements(replacements: Sequence[Replacement], names: Names) -> Iterator[str]:
@@ -139,7 +187,7 @@ def format_replacements(replacements: Sequence[Replacement], names: Names) -> It
 def format_diagram(diagram: Diagram, names: Names) -> Iterator[str]:
     """Yield the lines of a diagram, in which time runs downward, and the number of its routing updates."""
     if diagram.messages is None:
-        yield NO_CAPTURES
+        yield caption(diagram)
     headings = [_name(host, names) for host in diagram.hosts]
     width = max([MIN_COLUMN, *(len(heading) + 1 for heading in headings)])
     columns = {host: index * width + (width - 1) // 2 for index, host in enumerate(diagram.hosts)}
@@ -176,6 +224,10 @@ def _draw_arrow(cells: list[str], arrow: Arrow, columns: dict[int, int]) -> None
     for column, is_missed in targets.items():
         head, step = (">", -1) if column > origin else ("<", 1)
         cells[column + step] = "x" if is_missed else head
+
+
+def _duration(seconds: float | None) -> str:
+    return "unknown" if seconds is None else format_seconds(seconds)
 
 
 def _list_hosts(hosts: Sequence[int], names: Names, limit: int = MAX_NAMED) -> str:

@@ -136,7 +136,8 @@ def _describe_receptions(sent: Transmission, names: Names) -> Iterator[str]:
 
 def _describe_outcome(outcome: Outcome, names: Names) -> str:
     during = f"; during {outcome['disruption']}" if outcome.get("disruption") else ""
-    return _describe_fate(outcome, names) + during
+    budget = f"; budget: {outcome['part']}" if outcome.get("part") else ""
+    return _describe_fate(outcome, names) + budget + during
 
 
 def _describe_latency(outcome: Outcome) -> str:

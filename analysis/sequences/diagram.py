@@ -82,11 +82,10 @@ class Diagram(NamedTuple):
 def build_diagram(history: History, disruption: Row, activities: Activities) -> Diagram:
     """Return the diagram of a row of `disruptions`, given the activities of its replacements. Raises OSError."""
     notes = _distinct_notes(activities)
-    if not activities and disruption["host"] is not None:  # A strategy without a tree may have marked phases.
-        end = disruption["broke"] + disruption["seconds"]
-        notes += part_notes(history, disruption["host"], disruption["broke"], end)
     times = {round(note.t, 6) for note in notes}
     milestones = [note for note in _milestones(history, disruption) if round(note.t, 6) not in times]
+    if not activities:
+        notes += _notes_without_steps(history, disruption)
     is_captured = disruption["control_messages"] is not None
     messages = _distinct_messages(activities) if is_captured else None
     new_link = None if disruption["new_host"] is None else (disruption["new_host"], disruption["new_peer"])
@@ -121,6 +120,17 @@ def _distinct_messages(activities: Activities) -> list[Message]:
         for message in activity.messages or ():
             messages[id(message)] = message
     return sorted(messages.values(), key=lambda message: message.t)
+
+
+def _notes_without_steps(history: History, disruption: Row) -> Iterator[Note]:
+    """Yield what is known if no repair or handoff followed: a strategy's own phases, and what the subscribers saw."""
+    broke = disruption["broke"]
+    if disruption["host"] is not None:
+        yield from part_notes(history, disruption["host"], broke, broke + disruption["seconds"])
+    for row in history.rows("interruptions", "disruption", disruption["id"]):
+        source = history.name(row["source"])
+        yield Note(row["began"], row["node"], f"begins to wait for events from {source}")
+        yield Note(row["ended"], row["node"], f"stops waiting for events from {source}")
 
 
 def _milestones(history: History, disruption: Row) -> Iterator[Note]:

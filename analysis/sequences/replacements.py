@@ -144,6 +144,11 @@ def of_disruption(history: History, disruption: str) -> list[Replacement]:
     return [one for one in history.replacements if one.disruption == disruption]
 
 
+def lacks_tree(disruption: Row) -> bool:
+    """Return whether neither a tree link nor a client took part, so that no message can be attributed to it."""
+    return not disruption["links"] and not disruption["new_links"] and disruption["kind"] != "client"
+
+
 def find_replacement(history: History, name: str) -> Replacement:
     """Return the replacement with this id, which starts with one of KINDS. Raises AnalysisError and OSError."""
     kind = next(kind for kind in KINDS if name.startswith(kind))

@@ -9,6 +9,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.reasons import is_decided
+from roamcast.analysis.disruptions.text import costliest
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 # The columns of `outcomes` that describe a pair.
 COLUMNS = [
     *("event", "node", "client", "source", "published", "delivered", "in_time", "latency", "clocks_apart"),
-    *("reason", "detail", "near", "far", "node_down", "disruption"),
+    *("reason", "detail", "near", "far", "node_down", "disruption", "part"),
 ]
 _GOLDEN_RATIO = (1 + 5**0.5) / 2
 
@@ -42,9 +43,10 @@ def slowest_deliveries(tables: RunTables, count: int) -> list[dict[str, Any]]:
 
 
 def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:
-    """Return all rows of `disruptions`, in descending order of their lost pairs, and then of their delayed ones."""
+    """Return all rows of `disruptions`: first the `costliest`, and then by the pairs that nobody could have saved."""
     order = [("lost_pairs", "descending"), ("delayed_pairs", "descending")]
-    return list(tables.read("disruptions").sort_by(order).to_pylist())
+    rows = tables.read("disruptions").sort_by(order).to_pylist()
+    return list({row["id"]: row for row in [*costliest(rows), *rows]}.values())
 
 
 def losses_by_disruption(tables: RunTables) -> defaultdict[str | None, Counter[int]]:

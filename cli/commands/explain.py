@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 HELP = "show each transmission of an event, or the messages of a disruption, a repair or a handoff"
 MAX_LOSSES = 20
 MAX_SLOW = 5
-MAX_DISRUPTIONS = 5  # The overview lists this many.
+MAX_DISRUPTIONS = 5  # The overview lists this many, and as many interruptions.
 MAX_STUDY_DISRUPTIONS = 20
 MAX_EVENTS = 20  # A diagram is followed by this many lost or delayed events.
 
@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "subject",
         metavar="[ID]",
         help="an event such as 2.1.46 (publisher.epoch.number), disruption-3, repair-3 or handoff-3; `disruptions`, "
-        "`repairs` and `handoffs` list all of these; by default, some events and disruptions are listed",
+        "`interruptions`, `repairs` and `handoffs` list all of these; by default, the budget and the worst are listed",
     )
     subject.required = False  # with nargs="?", it could not follow an option
     parser.add_argument("--run", dest="run_id", metavar="RUN_ID", help="the run of a study, by its `run_id`")
@@ -68,6 +68,8 @@ def run(args: Arguments) -> int:
             _print_overview(runs, path)
         elif args.subject.removesuffix("s") == "disruption":
             _print_disruptions(_history(runs), path)
+        elif args.subject.removesuffix("s") == "interruption":
+            _print_interruptions(_history(runs))
         elif args.subject.removesuffix("s") in KINDS:
             _print_replacements(_history(runs), args.subject.removesuffix("s"), path)
         elif args.subject.startswith("disruption"):
@@ -141,13 +143,50 @@ def _print_overview(runs: Sequence[RunSummary], path: str) -> None:
     lost, lost_count = sample.sample_losses(history.tables, MAX_LOSSES)
     slow = sample.slowest_deliveries(history.tables, MAX_SLOW)
     print_lines(trace_text.format_candidates(lost, lost_count, slow, _names(runs)))
+    _print_interruptions(history, MAX_DISRUPTIONS)
+    _print_budget(history)
     _print_disruptions(history, path, MAX_DISRUPTIONS)
     if lost or slow:
         hint(f"Add an event's id for its transmissions: roamcast explain {path} {[*lost, *slow][0]['event']}")
 
 
+def _print_interruptions(history: History, limit: int | None = None) -> None:
+    """List the interruptions, or the first `limit`, with the longest first."""
+    from roamcast.analysis.report.text import format_seconds
+
+    rows = history.tables.read("interruptions").sort_by([("seconds", "descending")]).to_pylist()
+    listed = rows[:limit]
+    part = f"of which the {limit} longest" if len(listed) < len(rows) else "the longest first"
+    lines = [f"Interruptions ({len(rows):,}, {part}):" if rows else "No flow was interrupted."]
+    for row in listed:
+        duration = "unknown" if row["seconds"] is None else format_seconds(row["seconds"])
+        flow = f"from host {history.name(row['source'])} to {row['client']} at host {history.name(row['node'])}"
+        spacing = f", with an event every {format_seconds(row['resolution'])}" if row["resolution"] else ""
+        during = f"; during {row['disruption']}" if row["disruption"] else ""
+        pairs = f"{row['lost_pairs']:,} lost, {row['delayed_pairs']:,} held up"
+        lines.append(f"  {row['began']:7.2f} s  for {duration:>7}  {flow}{spacing}; pairs: {pairs}{during}")
+    print_lines(lines)
+
+
+def _print_budget(history: History) -> None:
+    """List the parts of the budget that have a loss or a delay, and name those that the run does not show."""
+    from roamcast.analysis.definitions.reasons import PARTS
+    from roamcast.analysis.report.text import format_seconds
+
+    rows = history.tables.read("budget").to_pylist()
+    if not (costly := [row for row in rows if row["lost_pairs"] or row["delay_seconds"]]):
+        return
+    print(f"{'Budget:':<13} {'lost':>7} {'held up':>8} {'delay':>9}")
+    for row in costly:
+        numbers = f"{row['lost_pairs']:>7,} {row['delayed_pairs']:>8,} {format_seconds(row['delay_seconds']):>9}"
+        print(f"  {row['part']:<11} {numbers}  {PARTS[row['part']]}")
+    if untold := [row["part"] for row in rows if row["lost_pairs"] is None]:
+        print(f"  This run does not show the parts {', '.join(untold)}.")
+
+
 def _print_disruptions(history: History, path: str, limit: int | None = None) -> None:
     """List the disruptions, or the first `limit`, with the costliest first."""
+    from roamcast.analysis.disruptions.text import costliest
     from roamcast.analysis.report import sequence_text
     from roamcast.analysis.tracing import sample
 
@@ -155,7 +194,8 @@ def _print_disruptions(history: History, path: str, limit: int | None = None) ->
         print("The run had no disruption.")
         return
     listed = rows[:limit]
-    part = f"of which the {limit} costliest" if len(listed) < len(rows) else "the costliest first"
+    order = "the costliest first" if costliest(rows) else "none with an avoidable cost"
+    part = f"{order}; {limit} of them" if len(listed) < len(rows) else order
     print_lines([f"Disruptions ({len(rows):,}, {part}):", *sequence_text.format_disruptions(listed, history.run.hosts)])
     rest = ", or `disruptions` for all" if len(listed) < len(rows) else ""
     hint(f"Add a disruption's id for its sequence diagram{rest}: roamcast explain {path} {rows[0]['id']}")
@@ -213,10 +253,12 @@ def _print_replacement(history: History, name: str) -> None:
 def _print_facts(history: History, disruption: Row) -> None:
     """Print a disruption's times and costs, and the events that it lost or delayed."""
     from roamcast.analysis.report import sequence_text
+    from roamcast.analysis.sequences.replacements import of_disruption
     from roamcast.analysis.tracing import sample
 
     names = history.run.hosts
+    steps = of_disruption(history, disruption["id"])
     losses = sample.losses_by_disruption(history.tables)[disruption["id"]]
-    print_lines(f"{name:<12} {value}" for name, value in sequence_text.facts(disruption, losses, names))
+    print_lines(f"{name:<12} {value}" for name, value in sequence_text.facts(disruption, losses, names, steps))
     events = sequence_text.describe_events(sample.pairs_of(history.tables, disruption["id"]), names, MAX_EVENTS)
     print_lines(f"  {line}" for line in events)

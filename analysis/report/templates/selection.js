@@ -8,6 +8,7 @@
   const formatDelay = (ticks) => (ticks >= 1e4 ? (ticks / 1e4).toFixed(2) + " s" : (ticks / 10).toFixed(1) + " ms");
   const formatCount = (n) => n.toLocaleString("en");
   const disruptionOf = (id) => data.disruptions.find((one) => one.id === id);
+  const isCostly = ({ avoidable }) => avoidable !== "nothing" && avoidable !== "unknown";
   let savedSpeed = null; // restored after slow playback
   let opener = null; // the control outside the card that made the selection, which gets the focus back
 
@@ -92,9 +93,9 @@
   function invitation() {
     const how = "Choose a mark on the timeline. Click again for a mark that it hides, or step with the arrow keys.";
     const [costliest] = data.disruptions;
-    if (!costliest?.lost) return [element("p", how, "hint")];
+    if (!costliest || !(costliest.lost || isCostly(costliest))) return [element("p", how, "hint")];
     const lead = element("p", "The costliest disruption: ");
-    const cost = `${formatCount(costliest.lost)} lost ${costliest.lost === 1 ? "pair" : "pairs"}`;
+    const cost = isCostly(costliest) ? `avoidable: ${costliest.avoidable}` : `lost pairs: ${formatCount(costliest.lost)}`;
     const when = `from ${(costliest.t / 1e4).toFixed(1)} to ${(costliest.end / 1e4).toFixed(1)} s`;
     lead.append(button(`${costliest.title} (${when}; ${cost})`, () => player.select(costliest), "link"));
     return [lead, element("p", how, "hint")];
@@ -103,14 +104,14 @@
   function describeDisruption(mark) {
     const { id, title, facts, diagram } = mark;
     const rank = data.disruptions.indexOf(mark);
-    const steps = [["◀ costlier", rank - 1], ["cheaper ▶", rank + 1]].map(([text, index]) => {
+    const steps = [["◀ previous", rank - 1], ["next ▶", rank + 1]].map(([text, index]) => {
       const step = button(text, () => player.select(data.disruptions[index]));
       step.disabled = !data.disruptions[index];
       return step;
     });
     const sequence = element("div", diagram ? undefined : `${player.explainCommand(id)} draws its diagram.`);
     sequence.id = "sequence";
-    const position = `${id}, no. ${formatCount(rank + 1)} by cost`;
+    const position = isCostly(mark) ? `${id}, no. ${formatCount(rank + 1)} by avoidable cost` : id;
     return [toolbar(position, ...steps), element("h3", title), factList(facts), sequence];
   }
 
@@ -123,6 +124,7 @@
       ["wanted by", `${client} at ${name(node)}`],
       ["arrived", latency === null ? "never" : `${formatDelay(latency)} after its publication`],
       ["evidence", detail],
+      ["budget", pair.part],
       ["during", cause ? button(cause.title, () => player.select(cause), "link") : pair.disruption],
     ]);
     return [...(reason === null ? slowHeading(pair) : lossHeading(pair)), facts, ...player.describeTrace()];

@@ -135,9 +135,9 @@
   const byTime = (marks) => [...marks].sort((a, b) => a.t - b.t);
   if (data.disruptions.length) {
     const marks = byTime(data.disruptions);
-    const lane = makeLane("disruptions", marks, data.disruptionCount, ({ lost }) => (lost ? "bad" : "warm"));
+    const lane = makeLane("disruptions", marks, data.disruptionCount, ({ lost, isPhysics }) => (isPhysics ? "bound" : lost ? "bad" : "warm"));
     lane.id = "disruption-lane";
-    lane.previousSibling.firstChild.append(element("small", "red: with losses"));
+    lane.previousSibling.firstChild.append(element("small", "red: losses; gray: physics"));
     lane.addEventListener("mousemove", (e) => (lane.title = marksAt(e, marks).map(({ title }) => title).join("\n")));
   }
   for (const { name: reason, count, meaning } of data.reasons) {

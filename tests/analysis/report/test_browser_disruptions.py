@@ -148,22 +148,25 @@ def test_the_table_starts_with_the_costliest_and_sorts_by_any_column(browser, sh
     def order() -> list[str]:
         return [row[0] for row in listed(browser)]
 
-    assert [int(row[7]) for row in listed(browser)] == sorted(rows["lost_pairs"], reverse=True)
-    assert rows["lost_pairs"].nunique() > 2
-    for heading, column in (("duration", "seconds"), ("hosts cut off", "hosts"), ("at (s)", "broke")):
+    assert [int(row[7]) for row in listed(browser)] == sorted(rows["avoidable_pairs"], reverse=True)
+    assert rows["avoidable_pairs"].nunique() > 1
+    for heading, column in (("physics", "no_path_seconds"), ("hosts cut off", "hosts"), ("at (s)", "broke")):
         for ascending in (False, True):
             click(browser, browser.find_element(By.XPATH, f"//*[@id='disruption-list']//button[text()='{heading}']"))
             assert list(rows.loc[order(), column]) == sorted(rows[column], reverse=not ascending)
-    click(browser, find(browser, "a[data-kind=host]"))
+    click(browser, find(browser, "a[data-kind='host down']"))
     assert order() == list(rows.index[rows["kind"] == "host"])
     assert find(browser, "#disruption-count").text == "3 of all 4 in the run"
 
 
 def test_a_loss_leads_to_its_disruption_and_the_first_screen_to_the_costliest(browser, show):
     result = show("crashes")
-    row = result.disruptions.nlargest(1, "lost_pairs").iloc[0]
+    row = result.disruptions.nlargest(1, ["avoidable_pairs", "avoidable_delay"]).iloc[0]
     link = find(browser, "#selection .link")
-    assert f"(from {row.broke:.1f} to {row.broke + row.seconds:.1f} s; {row.lost_pairs} lost pairs)" in link.text
+    assert (
+        f"(from {row.broke:.1f} to {row.broke + row.seconds:.1f} s; avoidable: {row.avoidable_pairs:.0f} lost pairs"
+        in link.text
+    )
     link.click()
     assert selected(browser) == row.id
     find(browser, "#selection .buttons button:last-child").click()
@@ -274,6 +277,24 @@ def test_a_selection_survives_a_reload_and_back_undoes_it(browser, show):
     browser.back()
     assert browser.current_url.endswith("report.html")
     assert browser.execute_script("return player.selection") is None
+
+
+def test_a_broken_route_leads_from_its_interruption_to_a_card_with_unknown_phases(browser, show):
+    result = show("detour")
+    [interruption] = result.interruptions.to_dict("records")
+    click(browser, find(browser, "#interruption-list summary"))
+    click(browser, find(browser, "#interruption-list a"))
+    card = find(browser, "#selection").text
+    assert selected(browser) == interruption["disruption"]
+    assert "detection unknown, search unknown" in card
+    assert "joined" not in card
+    assert "4 begins to wait for events from 0" in card
+    assert drawn_lines(browser) >= {(1, 4, True)}
+
+
+def test_a_run_without_an_avoidable_cost_has_no_costliest_disruption(browser, show):
+    assert not show("crowd").disruptions[["avoidable_pairs", "avoidable_delay"]].any(axis=None)
+    assert "costliest" not in find(browser, "#selection").text
 
 
 def test_the_player_follows_the_controls_that_the_browser_restores(browser, show):

@@ -76,7 +76,7 @@ def test_fragments_and_partitions_have_their_own_lines():
 
 
 def test_a_very_long_search_is_off_the_scale():
-    axes, _ = charts.seeking_times(np.append(np.arange(100) / 100, 30.0))
+    axes, _ = charts.durations(np.append(np.arange(100) / 100, 30.0), "search")
     assert axes.get_xlim() == (0, 1.9)
     assert [text.get_text() for text in axes.figure.texts] == ["The longest, 30.0 s, is off the scale."]
 

@@ -6,9 +6,10 @@ from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.analysis.report.disruption_tables import disruption_tables
+from roamcast.analysis.report.text import format_seconds
 from tests.analysis.support.histories import rows
-from tests.analysis.support.pages import cells
-from tests.analysis.support.simulated import crashes, handoff, link_break
+from tests.analysis.support.pages import cells, drawn
+from tests.analysis.support.simulated import crashes, detour, handoff, link_break, split_and_merge
 
 
 def table(page: str, figure: str) -> list[list[str]]:
@@ -20,12 +21,37 @@ def test_the_tables_add_up_to_the_lost_pairs_of_all_subscribers(tmp_path):
     page = html.render(result)
     lost = len(result.tables.read("outcomes").to_pandas().query("not local and not in_time"))
     rows = table(page, "disruption-list")
-    *kinds, unassigned, total = table(page, "disruption-kinds")
+    *kinds, total = table(page, "disruption-kinds")
+    unassigned = int(page.partition('id="unassigned">')[2].partition("<")[0])
     assert sorted(row[0] for row in rows) == sorted(result.disruptions["id"])
     assert [row[:2] for row in kinds] == [["host down", "3"], ["start-up", "1"]]
-    assert sum(int(row[7]) for row in rows) == sum(int(row[4]) for row in kinds) == lost - int(unassigned[4]) > 20
-    assert (total[1], total[4]) == ("4", str(lost))
+    assert sum(int(row[9]) for row in rows) == sum(int(row[6]) for row in kinds) == lost - unassigned > 20
+    times = result.disruptions[["no_path_seconds", "protocol_seconds"]].sum()
+    assert total[1:4] == ["4", *map(format_seconds, times)]
+    *parts, total = table(page, "budget")
+    assert sum(int(row[1]) for row in parts) == int(total[1]) == lost
     assert f"{lost} of {result.numbers['expected_all']:.0f} pairs were" in page
+
+
+def test_a_split_is_listed_as_a_partition_and_its_card_names_the_election(tmp_path):
+    page = html.render(analyse_run(split_and_merge(tmp_path)))
+    assert [row[:2] for row in table(page, "disruption-kinds")][:2] == [["partition", "1"], ["start-up", "1"]]
+    assert "broke and the network split, until a merge" in table(page, "disruption-list")[0][1]
+    assert '["new leader","2, after ' in page
+
+
+def test_a_protocol_without_a_tree_has_interruptions_and_unknown_phases_and_messages(tmp_path):
+    result = analyse_run(detour(tmp_path))
+    page = html.render(result)
+    [interruption] = result.interruptions.to_dict("records")
+    seconds = format_seconds(interruption["seconds"])
+    assert [[row[0], row[2]] for row in table(page, "interruption-list")] == [["0 → app at 4", seconds]]
+    assert drawn(page, f"{result.run.name}-interruptions")["seconds"].max() == interruption["seconds"]
+    assert "Median interruption" in page
+    route, startup = table(page, "disruption-list")
+    assert (route[6], startup[5]) == ("detection unknown, search unknown", "–")
+    assert result.disruptions["control_messages"].isna().all()
+    assert "Without a tree, the routing messages name no break, so the messages of single" in page
 
 
 def test_the_messages_are_known_only_with_captures(tmp_path):
@@ -61,10 +87,11 @@ def test_the_totals_have_the_median_and_the_largest_of_each_kind_and_purpose():
         ("link", "repair", 9.0, 2, 3, 3, 400),
         ("link", "open", 1.0, 0, 8, None, None),
     )
-    tables = disruption_tables([common | row for row in given], {})
-    assert [tuple(row.values()) for row in tables.by_kind] == [
-        ("link", "tree link lost", 3, {"open": 2, "repair": 1}, 2, 9, 9, 12),
-        ("client", "client without a broker", 1, {"open": 1}, 30, 30, 5, 0),
-    ]
+    tables = disruption_tables([common | row | {"protocol_seconds": row["seconds"]} for row in given], {})
+    keys = ("total", "outcomes", "protocol_seconds", "median", "longest", "lost_pairs", "avoidable_pairs")
+    assert {label: [row[key] for key in keys] for label, row in tables.by_kind.items()} == {
+        "tree link lost": [3, {"open": 2, "repair": 1}, 12, 2, 9, 9, None],
+        "client without a broker": [1, {"open": 1}, 30, 30, 30, 5, None],
+    }
     [control] = tables.by_purpose
     assert [control[key] for key in ("purpose", "messages", "bytes", "median", "most")] == ["control", 27, 700, 4, 20]

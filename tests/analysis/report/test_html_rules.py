@@ -16,7 +16,7 @@ from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.pages import cells
 from tests.analysis.support.rundirs import Log
 
-CHARTS = ("delivery_over_time", "latency", "hops", "losses", "overhead", "fragments", "outages", "seeking_times")
+CHARTS = ("delivery_over_time", "latency", "hops", "losses", "overhead", "fragments", "outages", "durations")
 
 
 def three_hosts():
@@ -119,7 +119,7 @@ def test_gap_notices_are_in_order_of_time(report):
 
 
 def test_the_charts_get_the_counted_pairs_and_the_window(report):
-    assert report.charts.keys() == set(CHARTS) - {"outages", "seeking_times"}
+    assert report.charts.keys() == set(CHARTS) - {"outages"}
     bins, *options = report.charts["delivery_over_time"]
     assert (bins["bin"].tolist(), options) == ([12, 15, 20, 35], [1, (10, 50), "physical bound", None])
     assert report.charts["latency"][0][[0, 50, 100]] == pytest.approx([0.1, 0.4, 0.8])
@@ -165,9 +165,15 @@ def test_the_outages_of_the_window_are_drawn_by_duration_and_only_with_a_tree(re
     repaired = replace(result, disruptions=disruptions, seeking_times=[0.5])
     drawn = html._draw_charts(repaired, None, frame("node_wait_s"), 2.0)
     assert [list(values) for values in drawn["outages"]] == [[2, 3, 5], [1, 0.5, 0]]
-    assert (drawn["seeking"], drawn["queueing"][1]) == (([0.5],), 2)
+    assert (drawn["seeking"][:1], drawn["queueing"][1]) == (([0.5],), 2)
     other = replace(repaired, run=replace(result.run, scenario={"middleware": {"system": "mqtt"}}))
-    assert html._draw_charts(other, None, frame("load_mean"), 2.0).keys() == {"delivery", "latency", "overhead", "load"}
+    assert html._draw_charts(other, None, frame("load_mean"), 2.0).keys() == {
+        "delivery",
+        "latency",
+        "overhead",
+        "load",
+        "interruptions",
+    }
 
 
 def test_the_map_marks_special_hosts_and_omits_a_layer_that_is_too_large(result, monkeypatch):

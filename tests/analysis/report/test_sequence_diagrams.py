@@ -38,7 +38,7 @@ def test_the_costliest_are_kept_and_a_note_says_how_many(result, monkeypatch, li
     for name, value in limits.items():
         monkeypatch.setattr(sequence_diagrams, name, value)
     data, notes = sequence_diagrams.sequence_diagrams(result)
-    costs = result.disruptions.set_index("id")["delayed_pairs"]
+    costs = result.disruptions.set_index("id")["avoidable_delay"]
     assert data["disruptionCount"] == 4
     assert [costs[mark["id"]] for mark in data["disruptions"]] == sorted(costs, reverse=True)[:marked]
     assert sum("diagram" in mark for mark in data["disruptions"]) == drawn
@@ -137,7 +137,9 @@ def test_an_abridged_diagram_prefers_control_messages_near_the_break_or_the_join
     times = {"PROBE": 8.5, "RREQ": 12.0, "SUB": 20.0, "GRANT": 20.25}
     steps = [*(Arrow([sent(t, 4, 3, name)]) for name, t in times.items()), Note(30.0, 1, "goes down")]
     labels = {}
-    diagram = Diagram({"joined": 20.0}, 8.0, Principals(4, 2, None), [1, 2, 3, 4], steps, None)
+    diagram = Diagram(
+        {"joined": 20.0, "links": ["2-4.00000001"]}, 8.0, Principals(4, 2, None), [1, 2, 3, 4], steps, None
+    )
     encoded = sequence_diagrams._encode_diagram(diagram, labels)
     assert list(labels) == ["PROBE", "GRANT", "goes down"]
     assert encoded["steps"] == [[5_000, 0, 4, [3]], [122_500, 1, 4, [3]], [220_000, 2, 1]]

@@ -19,6 +19,7 @@ ROW = dict.fromkeys(arrow_schema("disruptions").names) | {
     "cut_off": [4, 5],
     "new_host": 4,
     "new_peer": 3,
+    "links": ["2-4.00000001"],
     "broke": 8.0,
     "joined": 9.0,
     "seconds": 1.0,
@@ -76,6 +77,7 @@ def test_the_title_of_a_disruption_says_what_broke_and_what_ended_it(columns, ti
 
 def test_the_facts_are_those_of_the_row_with_times_since_the_break():
     times = {"noticed": 8.5, "reconciled": 9.25, "cleaned": 11.0, "no_path_seconds": 0.75, "protocol_seconds": 0.25}
+    times |= {"detection_seconds": 0.0, "search_seconds": 0.25, "avoidable_pairs": 1, "avoidable_delay": 0.5}
     traffic = {
         column: 1 if column.endswith("messages") else 400
         for column in ROW
@@ -85,20 +87,33 @@ def test_the_facts_are_those_of_the_row_with_times_since_the_break():
         ROW | times | traffic | {"lost_pairs": 11, "lost_expected_pairs": 11}, {0: 1, 1: 5, 2: 2, 3: 3}, NAMES
     ) == [
         ("cut off", "e, f, at 8.000 s"),
+        ("physics", "750 ms without a radio path"),
+        ("protocol", "250 ms: detection 0 ms, search 250 ms"),
         ("noticed", "after 500 ms"),
         ("joined", "after 1.00 s"),
         ("routes right", "after 1.25 s"),
         ("stale gone", "after 3.00 s"),
-        ("radio path", "none for 750 ms, and one for 250 ms"),
         ("messages", "3, with 1,200 B"),
         ("pairs", "11 lost, 2 delayed"),
+        ("avoidable", "1 lost pair and 500 ms of delay"),
         ("lost at", "b (5), d (3), c (2), and 1 more"),
     ]
     assert sequence_text.facts(ROW | {"joined": None, "cut_off": range(7)}, {}, NAMES) == [
         ("cut off", "7 hosts, at 8.000 s"),
+        ("protocol", "unknown"),
         ("joined", "not within 1.00 s"),
         ("pairs", "0 lost, 2 delayed"),
+        ("avoidable", "unknown"),
     ]
+
+
+def test_a_fallen_host_is_down_and_the_protocol_has_the_time_to_bypass_it_and_to_serve_it_again():
+    times = {"no_path_seconds": 4.0, "protocol_seconds": 3.0, "bypass_seconds": 2.0, "bypassed": 10.0}
+    row = ROW | times | {"kind": "host", "cause": "crash", "outcome": "open"}
+    assert sequence_text.title(row, NAMES) == "host e crashed for good, and was bypassed"
+    facts = dict(sequence_text.facts(row | {"restarted": 14.0}, {}, NAMES))
+    assert facts["physics"] == "4.00 s with the host down or out of range"
+    assert facts["protocol"] == "3.00 s: bypass 2.00 s, return unknown"
 
 
 def test_the_hosts_behind_a_fallen_one_were_cut_off_only_until_it_was_bypassed():
@@ -141,10 +156,10 @@ def test_the_lists_have_aligned_lines():
         "  handoff-1      8.00 s  client f moves from broker a to c, in disruption-1",
         "  handoff-10     8.00 s  client f moves from broker a to c",
     ]
-    lines = sequence_text.format_disruptions([ROW, ROW | {"id": "disruption-10", "seconds": 0.25}], NAMES)
+    lines = sequence_text.format_disruptions([ROW, ROW | {"id": "disruption-10", "protocol_seconds": 0.25}], NAMES)
     assert [line.replace(sequence_text.title(ROW, NAMES), "TITLE") for line in lines] == [
-        "  disruption-1      8.00 s  for  1.00 s  TITLE; pairs: 0 lost, 2 delayed",
-        "  disruption-10     8.00 s  for  250 ms  TITLE; pairs: 0 lost, 2 delayed",
+        "  disruption-1      8.00 s  protocol  unknown  TITLE; pairs: 0 lost, 2 delayed",
+        "  disruption-10     8.00 s  protocol   250 ms  TITLE; pairs: 0 lost, 2 delayed",
     ]
 
 

@@ -189,7 +189,7 @@ def test_a_return_has_the_search_for_a_broker_and_the_attachment(tmp_path):
 def test_a_disruption_on_which_no_protocol_acted_has_its_own_times(tmp_path):
     diagram, *_ = diagrams_of(crashes_at_once(tmp_path))
     assert [step[:3] for step in diagram.steps[:2]] == [(BREAK, 1, "goes down"), (BREAK + 1, 1, "starts again")]
-    assert (diagram.steps[-1].t, diagram.messages) == (diagram.disruption["joined"], [])
+    assert (diagram.steps[-1].t, diagram.messages) == (diagram.disruption["joined"], None)
 
 
 @pytest.mark.extended

@@ -128,7 +128,9 @@ def history(tmp_path_factory):
     ],
 )
 def test_a_disruption_alone_gives_its_break_the_last_return_of_the_radio_and_the_join(history, changes, notes):
-    assert [step[:3] for step in build_diagram(history, DISRUPTION | changes, {}).steps] == notes
+    assert [
+        step[:3] for step in build_diagram(history, DISRUPTION | changes | {"id": "disruption-1"}, {}).steps
+    ] == notes
 
 
 def test_what_two_steps_share_is_drawn_once_and_a_recorded_note_replaces_the_rows(history):

@@ -83,6 +83,16 @@ def split_and_merge(folder: Path) -> Path:
     return simulate(folder, {}, [*CHAIN, [300, 0]], _PUBLISH, run=_RUN | {"duration": 22}, faults=faults)
 
 
+def detour(folder: Path, strategy: str = "aodv") -> Path:
+    """Without a tree, host 0 reaches host 4 over host 1. The cut at BREAK leaves the way over 2 and 3."""
+    positions = [[0, 0], [90, 40], [45, -80], [135, -80], [180, 0]]
+    workload = {"flows": [{"pairs": [[0, 4]], "at": 6, "every": 0.1}]}
+    faults = [{"at": BREAK, "action": "cut", "link": [1, 4]}]
+    return simulate(
+        folder, {"strategy": strategy}, positions, run=_RUN, radio={"range": 100}, faults=faults, workload=workload
+    )
+
+
 def crowd(folder: Path) -> Path:
     """Twenty-five hosts with long names are all in range, so that each is in the diagram of the start-up."""
     hosts = {"names": [f"visitor-{k}" for k in range(25)]}

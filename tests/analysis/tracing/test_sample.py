@@ -47,8 +47,10 @@ def test_the_losses_of_a_disruption_are_summed_by_host_and_its_pairs_include_the
     assert times(sample.pairs_of(tables, "a")) == [1, 2, 4, 5]
 
 
-def test_lost_pairs_outweigh_delayed_ones():
-    rows = [{"lost_pairs": lost, "delayed_pairs": delayed} for lost, delayed in ((0, 9), (2, 0), (2, 1))]
+def test_an_avoidable_cost_outweighs_other_losses_and_those_outweigh_delays():
+    columns = ("id", "avoidable_pairs", "avoidable_delay", "lost_pairs", "delayed_pairs")
+    costs = [("a", 0, 0.0, 0, 9), ("b", 0, 0.0, 50, 0), ("c", 0, 2.0, 0, 1), ("d", 1, 0.0, 1, 0)]
+    rows = [dict(zip(columns, cost, strict=True)) for cost in costs]
     assert sample.costliest_disruptions(MemoryTables(disruptions=rows)) == rows[::-1]
 
 

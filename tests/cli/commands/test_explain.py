@@ -5,11 +5,12 @@ import re
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.text import format_seconds
 from roamcast.cli.commands import explain
-from tests.analysis.support.simulated import crashes, handoff, hidden_terminals, link_break, simulate
+from tests.analysis.support.simulated import crashes, detour, handoff, hidden_terminals, link_break, simulate
 from tests.support.command import here
 
-COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2"
+COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2; budget: radio"
 
 
 @pytest.fixture(scope="module")
@@ -72,7 +73,9 @@ def repaired(tmp_path_factory):
 def test_disruptions_are_listed_with_the_costliest_first(repaired, arguments):
     lines = here("explain", "run", *arguments, cwd=repaired).stdout.splitlines()
     first = lines.index("Disruptions (2, the costliest first):") + 1
-    assert re.fullmatch(r"  disruption-1 +8.00 s  for +\d+ ms  .* over 4–3; pairs: 0 lost, [1-9] delayed", lines[first])
+    assert re.fullmatch(
+        r"  disruption-1 +8.00 s  protocol +\d+ ms  .* over 4–3; pairs: 0 lost, [1-9] delayed", lines[first]
+    )
     assert lines[first + 2].endswith("roamcast explain run disruption-1")
 
 
@@ -132,6 +135,20 @@ def test_an_unknown_id_is_refused(repaired, name, advice):
     assert done.stderr.endswith(f"{advice}\n")
 
 
+def test_a_protocol_without_a_tree_has_interruptions_a_budget_and_unknown_phases(tmp_path):
+    result = analyse_run(detour(tmp_path))
+    [row] = result.interruptions.to_dict("records")
+    overview = here("explain", "run", cwd=tmp_path).stdout
+    [heading, line] = here("explain", "run", "interruptions", cwd=tmp_path).stdout.splitlines()
+    assert f"{heading}\n{line}\nBudget: " in overview
+    assert f"for {format_seconds(row['seconds']):>7}  from host 0 to app at host 4, with an event every 100 ms" in line
+    parts = re.findall(r"(?m)^  [a-z]+ +(\d+) +(\d+) ", overview)
+    assert sum(int(lost) + int(held_up) for lost, held_up in parts) == row["lost_pairs"] + row["delayed_pairs"] > 0
+    text = here("explain", "run", row["disruption"], cwd=tmp_path).stdout
+    assert re.search("(?s)Without a tree.*1 loses radio contact with 4.*4 stops waiting for events from 0", text)
+    assert re.search("(?m)^protocol .*: detection unknown, search unknown$", text)
+
+
 def test_a_run_without_handoffs_says_so(repaired):
     done = here("explain", "run", "handoffs", cwd=repaired)
     assert (done.returncode, done.stdout) == (0, "No handoff happened.\n")
@@ -151,6 +168,6 @@ def test_the_overview_lists_only_the_costliest_disruptions(repaired, monkeypatch
     monkeypatch.setattr(explain, "MAX_DISRUPTIONS", 1)
     text = here("explain", "run", cwd=repaired).stdout
     assert re.findall(r"(?m)^(?:Disruptions .*|  disruption-\d)", text) == [
-        "Disruptions (2, of which the 1 costliest):",
+        "Disruptions (2, the costliest first; 1 of them):",
         "  disruption-1",
     ]
