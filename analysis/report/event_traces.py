@@ -13,7 +13,6 @@ import pandas as pd
 
 from roamcast.analysis.definitions.reasons import REASONS, SUBSCRIBER_DOWN, WITHOUT_RADIO
 from roamcast.analysis.delivery.areas import destination
-from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
 from roamcast.analysis.network.transmission import FAILURES, RECEPTIONS, Transmission
@@ -35,7 +34,6 @@ TRANSMISSION_BYTES, RECEPTION_BYTES = 20, 4  # Each takes about this much of the
 TICK = 1e-4  # s
 # The delivery ratio leaves out the pairs of hosts that were down. The report shows their losses too.
 _DOWN_MEANING = "the subscriber's host was down; only the ratio over all subscribers counts it"
-_DOWN_DETAIL = "the section on churn names the hosts"
 _CODES = {outcome: code for code, outcome in enumerate(RECEPTIONS)}
 
 
@@ -88,17 +86,11 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
 
 def loss_reasons(result: RunResult) -> pd.DataFrame:
     """Return the lost pairs (`expected`) by `reason` and `detail`, over all subscribers. Raises OSError."""
-    reasons = result.breakdown.reasons[["reason", "detail", "expected"]]
-    if not aggregate.class_totals(result.breakdown.classes, "node_down")["expected"]:
-        return reasons
-    counts = Counter({(reason, detail): count for reason, detail, count in reasons.itertuples(index=False)})
-    for batch in lost_pairs(result.tables, ["reason", "detail", "node_down"]):
-        left_out = batch.filter(batch["node_down"]).group_by(["reason", "detail"]).aggregate([([], "count_all")])
-        for row in left_out.to_pylist():
-            # A host that has just started is up, and so its losses have causes of their own.
-            key = (row["reason"], row["detail"]) if row["reason"] else (SUBSCRIBER_DOWN, _DOWN_DETAIL)
-            counts[key] += row["count_all"]
-    return pd.DataFrame([(*key, count) for key, count in counts.items()], columns=reasons.columns)
+    counts: Counter[tuple[str, str]] = Counter()
+    for batch in lost_pairs(result.tables, ["reason", "detail"]):
+        for row in batch.group_by(["reason", "detail"]).aggregate([([], "count_all")]).to_pylist():
+            counts[row["reason"], row["detail"]] += row["count_all"]
+    return pd.DataFrame([(*key, counts[key]) for key in sorted(counts)], columns=["reason", "detail", "expected"])
 
 
 def _by_priority(lost: list[dict[str, Any]], slow: list[dict[str, Any]]) -> list[str]:
@@ -187,8 +179,7 @@ def _encode(sent: Transmission, receivers: Iterable[tuple[str, list[int]]], publ
 
 def _describe_pair(pair: dict[str, Any], forest: Forest | None, names: Names) -> dict[str, Any]:
     path = None if forest is None else forest.path(pair["source"], pair["node"], pair["published"])
-    return {key: pair[key] for key in ("event", "node", "client", "near", "far", "disruption", "part")} | {
-        "reason": pair["reason"] or (None if pair["in_time"] else SUBSCRIBER_DOWN),
+    return {key: pair[key] for key in ("event", "node", "client", "reason", "near", "far", "disruption", "part")} | {
         "detail": pair["detail"] and with_names(pair["detail"], names),
         "t": ticks(pair["published"]),
         "path": None if path is None else [pair["source"], *(int(hop.far) for hop in path)],

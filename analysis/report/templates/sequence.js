@@ -34,6 +34,9 @@
     const halfWidth = (text) => (CHARACTER * text.length) / 2 + 6;
     const inside = (center, text) => Math.max(GUTTER + halfWidth(text), Math.min(width - halfWidth(text), center));
 
+    const longest = Math.floor((width - GUTTER - 12) / CHARACTER);
+    const fitted = (text) => (text.length > longest ? `${text.slice(0, longest - 1)}…` : text);
+
     function note(y, text, host) {
       const center = inside(x(host), text);
       const box = { x: center - halfWidth(text), y: y - 14, width: 2 * halfWidth(text), height: 19, rx: 3 };
@@ -62,8 +65,9 @@
       const text = data.labels[label];
       const kind = !received ? "note" : /^(UN)?SUB/.test(text) ? "message subscription" : "message";
       const time = (t / 10).toLocaleString("en", { minimumFractionDigits: 1, maximumFractionDigits: 1 });
-      const content = received ? arrow(y, text, host, received, missed) : note(y, `${name(host)} ${text}`, host);
-      if (received) content.push(svg("title", {}, data.meanings[typeOf(text)]));
+      const whole = received ? text : `${name(host)} ${text}`;
+      const content = received ? arrow(y, fitted(whole), host, received, missed) : note(y, fitted(whole), host);
+      content.push(svg("title", {}, received ? `${whole}\n${data.meanings[typeOf(text)]}` : whole));
       const band = svg("rect", { class: "band", y: y - 18, width, height: ROW });
       const stamp = svg("text", { class: "time", x: GUTTER - 12, y: y + 2 }, time);
       const row = svg("g", { class: kind, tabindex: index ? -1 : 0 }, band, stamp, ...content);
