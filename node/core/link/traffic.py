@@ -12,7 +12,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.schema.record_values import counted_type
-from roamcast.node.util.timers import DriftFreeSchedule
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.messages import Beat, StrategyControl  # compiled code looks up `wire.X` at each use
 
 # This many classes of a strategy's messages are counted apart. Further names count together, because any sender can
@@ -133,22 +133,17 @@ class Counters:
 class Traffic:
     """Counts datagrams, and writes a `traffic` record every `traffic_interval`."""
 
-    __slots__ = ("sent", "received", "_dropped", "_interval", "_env", "_schedule")
+    __slots__ = ("sent", "received", "_dropped", "_env", "_timer")
 
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
-        self._interval = config.traffic_interval
         self._env = env
-        self._schedule = DriftFreeSchedule(env)
+        self._timer = PeriodicTimer(env, config.traffic_interval, self.report)
         self.sent = Counters()
         self.received = Counters()
         self._dropped: dict[str, int] = {}  # reason -> datagrams
 
     def start(self) -> None:
-        self._env.call_later(self._schedule.first_delay(self._interval), self._tick)
-
-    def _tick(self) -> None:
-        self.report()
-        self._env.call_later(self._schedule.next_delay(self._interval), self._tick)
+        self._timer.set(0.0)
 
     def report(self) -> None:
         """Write a record unless all counters are zero, and reset them."""
