@@ -11,8 +11,8 @@ from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.roaming.device import BaseDevice
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
-from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.layers.durable.participant import DurableParticipant, Message
+from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.layers.signatures import Signatures
 from roamcast.node.types import Epoch, NodeId

@@ -141,7 +141,7 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _describe_durability(status: Mapping[str, Any]) -> Iterator[str]:
-    from roamcast.node.layers.durable.gap import Gap
+    from roamcast.node.layers.durable.program import Gap
 
     log = status["log"]
     problem = f"; publishing fails: {log['error']}" if log["error"] else ""

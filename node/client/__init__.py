@@ -13,7 +13,6 @@ mqtt/          the bridge to an MQTT broker, which is such a client
 from roamcast.node.client.blocking import Client
 from roamcast.node.client.errors import ClientError
 from roamcast.node.client.received import Received
-from roamcast.node.layers.durable.gap import Gap
-from roamcast.node.layers.durable.lag import Lag
+from roamcast.node.layers.durable.program import Gap, Lag
 
 __all__ = ["Client", "ClientError", "Gap", "Lag", "Received"]

@@ -19,7 +19,7 @@ from roamcast.node.client.errors import CheckpointError, ClientError
 from roamcast.node.client.inbox import OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.client.transport import RETRY_DELAY, Transport
-from roamcast.node.layers.durable.lag import Lag
+from roamcast.node.layers.durable.program import Lag
 
 
 class Waiter:

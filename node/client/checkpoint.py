@@ -5,7 +5,7 @@ import os
 from collections import deque
 from collections.abc import Collection
 
-from roamcast.node.layers.durable.claim import MAX_CLAIMS, Claim
+from roamcast.node.layers.durable.program import MAX_CLAIMS, Claim
 
 MAX_CURSORS = 1024  # Publishers that a checkpoint remembers, as many as a node does for one subscriber.
 

@@ -24,7 +24,7 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import restrict
 from roamcast.node.host.boot import boot_id, is_clock_synchronized, uptime
 from roamcast.node.host.control.protocol import BEFORE_BOOT
-from roamcast.node.layers.durable.claim import MAX_CLAIMS, Claim
+from roamcast.node.layers.durable.program import MAX_CLAIMS, Claim
 
 _TABLES = (
     "client (name, boot)",

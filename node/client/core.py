@@ -18,8 +18,7 @@ from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredE
 from roamcast.node.client.inbox import Inbox, OnGap
 from roamcast.node.client.received import Received
 from roamcast.node.host.control import protocol
-from roamcast.node.layers.durable.claim import Claim
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Claim, Gap
 from roamcast.node.schema.max_wait import MAX_WAIT
 
 type CatchUp = bool | str | Path | Checkpoint

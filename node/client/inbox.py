@@ -8,8 +8,7 @@ from typing import NamedTuple
 
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.received import Received
-from roamcast.node.layers.durable.credit import CreditWindow
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import CreditWindow, Gap
 
 MAX_QUEUED_EVENTS = 4096  # Events of ordinary subscriptions that wait for the program.
 MAX_QUEUED_VALUES = 1 << 17  # The same for retained values, of which a subscription may bring a whole store.

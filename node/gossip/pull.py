@@ -1,4 +1,4 @@
-"""The base class of the pull algorithms: event tagging and loss detection.
+"""Pull: reactive gossip with negative digests. The three algorithms share the tagging of events and loss detection.
 
 Source: costa-epidemic-reliability, section 4.2. A gap in a counter, seen in an event or in COUNTERS, adds entries to
 the lost buffer. The next gossip round requests them together (the paper's footnote 6).
@@ -10,11 +10,14 @@ from roamcast.node.filters import Filter
 from roamcast.node.gossip.base import MAX_ROUTE, Gossip
 from roamcast.node.gossip.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
 from roamcast.node.gossip.covered import CoveredPatterns
+from roamcast.node.gossip.digest import pack, unpack
 from roamcast.node.gossip.lost import Loss, LostBuffer
-from roamcast.node.types import LinkId, Route, is_valid_route_record
+from roamcast.node.types import LinkId, NodeId, Route, is_valid_route_record, route_index
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent
 
 MAX_LOSS_BURST = 1024  # losses detected at one instant; later numbers reveal the remaining gaps
+MAX_ROUTES = 1024
 
 
 class Pull(Gossip):
@@ -166,3 +169,105 @@ class Pull(Gossip):
         """Announce all counters of a pattern, including this node's own."""
         self._latest.update((key, *self._endpoint.local), self._published.current(key))
         self._announcer.announce_pattern(link, key)
+
+
+class SubscriberPull(Pull):
+    """Routes gossip towards other subscribers of the pattern (figure 3, left).
+
+    Unlike the figure, a broker removes the events that it has sent from the digest. Otherwise every cache on the route
+    would send them again.
+    """
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.link_handlers |= {wire.SubscriberPull: self._gossip_received}
+
+    def start_round(self) -> bool:
+        """startGossipRound: request the lost events of a random local pattern."""
+        for key in self._rng.sample(patterns := self.lost.patterns(), len(patterns)):
+            if links := self._choose_links(key, (self._local,)):
+                digest = pack(tag[1:] for tag in reversed(self.lost.of_pattern(key)))
+                self.lost.count_round((key, source, epoch, number) for source, epoch, number in unpack(digest))
+                self._channels.send(links, wire.SubscriberPull((self._local,), key, digest))
+                return True
+        return False
+
+    def _gossip_received(self, link: LinkId, message: wire.SubscriberPull) -> None:
+        """handleGossipMsg: a subscriber forwards with probability P_forward, and any other broker always."""
+        if not self._accept_gossip(link, message.route, message.lost):
+            return
+        route = (*message.route, self._local)
+        key = message.pattern
+        remaining = []
+        for identifier in unpack(message.lost):
+            source, epoch, number = identifier
+            if event := self.cache.get_by_tag((key, source, epoch, number)):
+                self._reply(route[::-1], event)
+            else:
+                remaining.append(identifier)
+        if not remaining or (self._is_subscribed(key) and self._rng.random() >= self._config.gossip_forward):
+            return
+        if links := self._choose_links(key, route):
+            self._channels.send(links, wire.SubscriberPull(route, key, pack(remaining)))
+
+
+class PublisherPull(Pull):
+    """Routes gossip back along the route of the publisher's last event (figure 3, right).
+
+    As in the paper's text, the first broker that has an event replies, and removes it from the digest.
+    """
+
+    records_routes = True
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._routes: BoundedDict[NodeId, Route] = BoundedDict(MAX_ROUTES)  # from this node to each publisher
+        self.routed_handlers |= {wire.PublisherPull: self._pull_received}
+
+    def _learn_route(self, route: Route) -> None:
+        self._routes.put(route[0], route[::-1])
+
+    def start_round(self) -> bool:
+        """startGossipRound: request the lost events of a random publisher."""
+        publishers = [(source, epoch) for source, epoch in self.lost.publishers() if source in self._routes]
+        if not publishers:
+            return False
+        source, epoch = publishers[int(self._rng.random() * len(publishers))]
+        digest = pack((key, number) for key, _, _, number in reversed(self.lost.of_publisher(source, epoch)))
+        self.lost.count_round((key, source, epoch, number) for key, number in unpack(digest))
+        route = self._routes[source]
+        self._source_router.send(route[:2], wire.PublisherPull(route, epoch, digest))
+        return True
+
+    def _pull_received(self, last_hop: Route, message: wire.PublisherPull) -> None:
+        """handleGossipMsg"""
+        route = message.route
+        sender = last_hop[0]
+        if not (index := route_index(route, self._local, sender)):
+            self._endpoint.dropped("bad_route")
+            return
+        if not self._accept(sender, message.lost):
+            return
+        remaining = []
+        for key, number in unpack(message.lost):
+            if event := self.cache.get_by_tag((key, route[-1], message.epoch, number)):
+                self._reply(route[index::-1], event)
+            else:
+                remaining.append((key, number))
+        if remaining and index + 1 < len(route):
+            self._source_router.send(
+                route[index : index + 2], wire.PublisherPull(route, message.epoch, pack(remaining))
+            )
+
+
+class Combined(SubscriberPull, PublisherPull):
+    """Each round uses subscriber pull with probability `gossip_subscribers`, and else publisher pull (section 5).
+
+    If the chosen algorithm has nobody to ask, the round uses the other.
+    """
+
+    def start_round(self) -> bool:
+        pulls = [SubscriberPull, PublisherPull]
+        if self._rng.random() >= self._config.gossip_subscribers:
+            pulls.reverse()
+        return any(pull.start_round(self) for pull in pulls)

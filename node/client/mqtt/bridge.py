@@ -55,7 +55,7 @@ from roamcast.node.client.mqtt.topics import filters_for
 from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
 from roamcast.node.host.boot import uptime
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import MAX_AGE
 from roamcast.node.wire.options import VERSION

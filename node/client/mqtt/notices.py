@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from roamcast.node.client.mqtt.message import Message
 from roamcast.node.client.mqtt.presence import PREFIX
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 
 # One cause can hit thousands of messages for these reasons, so those of one topic share a notice.
 SHARED_REASONS = ("expired", "undated", "loop")

@@ -7,7 +7,6 @@ The interfaces that serve each received datagram are base classes, because compi
 """
 
 import math
-import random
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 
@@ -166,16 +165,6 @@ class SourceRouting(Protocol):
         """Send a message along a route that starts at this node, with best effort (link/unicast/source_route.py)."""
 
 
-class PacedSourceRouting(SourceRouting, Protocol):
-    def extend(self, route: Route, message: wire.Message) -> None:
-        """Pass on a short message that has come along the start of `route`, which goes on from this node."""
-
-    def send_paced(
-        self, route: Route, message: wire.Message, on_failure: Callable[[SendFailure], None] | None = None
-    ) -> bool:
-        """Queue a message like `send`. With `on_failure`, the first hop may be any node in range."""
-
-
 class Channels(Protocol):
     """The reliable channels of tree links (link/reliable/channels.py)."""
 
@@ -226,17 +215,6 @@ class Coloring(NamedTuple):
     color: int  # of the new tree
     links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
     exchanged: bool  # somewhere, the current tree differs from the old one
-
-
-class ColoredOverlay(Protocol):
-    """The colored tree, as its routing sees it. The tree calls `tree_changed` after each change."""
-
-    def coloring(self) -> Coloring: ...
-    def corrupt_clock(self, rng: random.Random) -> None:
-        """Inject a fault: set the timer to a random phase."""
-
-    def corrupt_pointers(self, rng: random.Random, share: float) -> int:
-        """Inject a fault: damage each color, pointer and flag with probability `share`; return the count."""
 
 
 class Router(Protocol):

@@ -88,8 +88,7 @@ class LocalClients:
     ) -> None:
         self._local = endpoint.local
         self._env = endpoint.env
-        self._config = endpoint.config
-        self._limiter = endpoint.limiter
+        self._endpoint = endpoint
         self._routing = routing
         self._publishing_layers = endpoint.layers.with_hook("published")
         self._time_scale = endpoint.config.time_scale
@@ -257,7 +256,7 @@ class LocalClients:
             options = self._complete(options, checked)
         if has_hop_limit(checked):
             size = wire.event_bytes(checked, payload)
-            if reason := hop_limit.why_refused(self._config, size, bool(options.retain)):
+            if reason := hop_limit.why_refused(self._endpoint.config, size, bool(options.retain)):
                 raise RequestError(f"max_hops: {reason}")
         event_id = EventId(*self._local, self._sequence + 1)
         event = wire.Event(*event_id, self._env.now() * self._time_scale, 0, checked, payload, b"", options.encode())
@@ -413,7 +412,7 @@ class LocalClients:
             raise RequestError(f"client {client!r} is not attached; attach it first") from None
 
     def _raise_limit(self, name: str, resource: str, limit: int) -> NoReturn:
-        self._limiter.limit_reached(name, limit, resource)
+        self._endpoint.limiter.limit_reached(name, limit, resource)
         raise RequestError(f"{resource}: the node allows at most {limit}; use fewer")
 
 

@@ -26,8 +26,8 @@ from roamcast.node.host.control.protocol import MAX_LINE_BYTES, PROTOCOL, encode
 from roamcast.node.host.reactor import READ, TIME_SLICE, WRITE, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CLIENT_QUEUE_BYTES
-from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.layers.durable.participant import STORAGE_ADVICE
+from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import Update
 from roamcast.node.layers.signatures import SIGNATURE_BYTES
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX

@@ -43,7 +43,7 @@ from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.control.protocol import encode_attributes, encode_bytes
 from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.host.recording.journal_storage import JournaledStorage
-from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins

@@ -24,7 +24,7 @@ from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.recording.journal import FORMAT, code_digest, key_fingerprint
 from roamcast.node.host.recording.journal_storage import MissingResultError, ReplayStorage
-from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.program import Claim
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
 from roamcast.node.types import Address, NodeId, SendFailure

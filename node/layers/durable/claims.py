@@ -15,9 +15,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from roamcast.node.filters import Filter
-from roamcast.node.layers.durable.claim import MAX_CLAIMS, Claim
 from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.own_filters import OwnFilters
+from roamcast.node.layers.durable.program import MAX_CLAIMS, Claim
 from roamcast.node.layers.durable.sink import Arrival
 from roamcast.node.types import NodeId
 

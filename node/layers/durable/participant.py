@@ -21,12 +21,11 @@ from roamcast.node.core.routing.local_clients import LocalClients, RequestError,
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, parse
 from roamcast.node.layers.durable.chain_table import ChainTable
-from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.filter_spread import MAX_NAMED, FilterSpread
-from roamcast.node.layers.durable.lag import Lag
 from roamcast.node.layers.durable.log import PublicationLog
 from roamcast.node.layers.durable.log_server import LogServer
+from roamcast.node.layers.durable.program import Claim, Lag
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.layers.signatures import Signatures

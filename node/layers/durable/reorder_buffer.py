@@ -10,7 +10,7 @@ from bisect import insort
 from collections.abc import Iterator, Sequence
 
 from roamcast.node.layers.durable.cursor import Cursor, LogPosition
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.sink import Arrival, Sink
 from roamcast.node.types import AGE_ERROR, Epoch, EventId
 from roamcast.node.wire.events import size_of

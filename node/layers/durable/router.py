@@ -16,9 +16,10 @@ from functools import partial
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base import capacity
-from roamcast.node.core.base.interfaces import ManagedChannels, Neighborhood, PacedSourceRouting, Radio
+from roamcast.node.core.base.interfaces import ManagedChannels, Neighborhood, Radio
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.layers.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, Message
 from roamcast.node.layers.durable.scheduler import fetch_airtime
@@ -58,7 +59,7 @@ class DurableRouter(Layer):
         self,
         endpoint: Radio,
         neighbors: Neighborhood,
-        source_router: PacedSourceRouting,
+        source_router: SourceRouter,
         channels: ManagedChannels,
         budget: RecoveryBudget,
         next_hop: Callable[[NodeId], NodeId | None],

@@ -4,8 +4,8 @@ from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
 from roamcast.node.layers.durable.cursor import Cursor
-from roamcast.node.layers.durable.gap import Gap
 from roamcast.node.layers.durable.own_filters import OwnFilters
+from roamcast.node.layers.durable.program import Gap
 
 
 class Arrival(NamedTuple):

@@ -18,13 +18,10 @@ from roamcast.node.core.base.interfaces import LocalNode
 from roamcast.node.filters import Filter, Index
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.layers.carry.retained import replaces
-from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.layers.durable.claims import Claims
-from roamcast.node.layers.durable.credit import UPDATE_COST
 from roamcast.node.layers.durable.cursor import Cursor, LogPosition
-from roamcast.node.layers.durable.gap import Gap
-from roamcast.node.layers.durable.lag import Lag
 from roamcast.node.layers.durable.own_filters import OwnFilters
+from roamcast.node.layers.durable.program import UPDATE_COST, Claim, Gap, Lag
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.sink import Arrival
 from roamcast.node.layers.durable.stream import MAX_WAIT, Stream

@@ -13,7 +13,8 @@ from typing import cast
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
-from roamcast.node.core.base.interfaces import COLORS, ColoredOverlay, LocalNode
+from roamcast.node.core.base.interfaces import COLORS, LocalNode
+from roamcast.node.core.overlay.colored.tree import ColoredTree
 from roamcast.node.core.routing.channel_adapter import ChannelAdapter
 from roamcast.node.core.routing.damage import Damage, Entries
 from roamcast.node.core.routing.strategy import Context
@@ -103,7 +104,7 @@ class ColoredRouting(TreeStrategy):
         self._event_adapter = EventAdapter(ctx.channels)
         super().__init__(replace(ctx, channels=self._event_adapter))
         self._config = config = ctx.endpoint.config
-        self._tree = cast(ColoredOverlay, ctx.tree)  # config.toml refuses any other tree
+        self._tree = cast(ColoredTree, ctx.tree)  # config.toml refuses any other tree
         self._new_table = partial(Table, ctx, replace(config, backfill_window=0.0))
         self.old, self.current, self.new = self._new_table(), self._new_table(), self._new_table()
         self._turn = 0

@@ -7,7 +7,7 @@ import pytest
 
 from roamcast.node.client import checkpoint_file
 from roamcast.node.host.control.protocol import BEFORE_BOOT
-from roamcast.node.layers.durable.claim import Claim
+from roamcast.node.layers.durable.program import Claim
 
 
 @pytest.mark.parametrize("is_synchronized", [True, False])

@@ -11,8 +11,7 @@ from roamcast.node.client.core import Session, open_checkpoint, publication, unl
 from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError, OutcomeUnknownError
 from roamcast.node.client.received import Received
 from roamcast.node.host.control.protocol import encode, encode_bytes
-from roamcast.node.layers.durable.credit import UPDATE_COST, WINDOW
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import UPDATE_COST, WINDOW, Gap
 
 GREETING = {"roamcast": 1, "node": 1, "epoch": 1, "client": "a"}
 PUBLISH = {"do": "publish", "attributes": {"a": 1}}

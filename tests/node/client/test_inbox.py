@@ -7,8 +7,7 @@ import pytest
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import MAX_QUEUED_EVENTS, Inbox
 from roamcast.node.client.received import Received
-from roamcast.node.layers.durable.credit import UPDATE_COST, WINDOW
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import UPDATE_COST, WINDOW, Gap
 
 
 def inbox_with(checkpoint: Checkpoint, *events: str) -> Inbox:

@@ -25,7 +25,7 @@ from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
 from roamcast.node.host.keys import keyfile
 from roamcast.node.host.network.udp import SAMPLE
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.subscriber import Update
 from tests.node.support.host.field_hosts import PATIENCE, as_root, own_port, until
 from tests.support.namespace import in_new_namespace

@@ -11,11 +11,9 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing_core import RECOVERIES
 from roamcast.node.filters import parse
 from roamcast.node.gossip.base import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval
-from roamcast.node.gossip.combined import Combined
 from roamcast.node.gossip.lost import MAX_LOSSES
-from roamcast.node.gossip.publisher_pull import PublisherPull
+from roamcast.node.gossip.pull import Combined, PublisherPull, SubscriberPull
 from roamcast.node.gossip.push import Push
-from roamcast.node.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import EventId
 from tests.node.support.recovery.recovery_harness import (
     LOCAL,

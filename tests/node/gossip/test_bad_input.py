@@ -7,15 +7,12 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.routing_core import RECOVERIES
-from roamcast.node.gossip.base import MAX_MESSAGES
-from roamcast.node.gossip.combined import Combined
+from roamcast.node.gossip.base import MAX_MESSAGES, MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
 from roamcast.node.gossip.counters import MAX_COUNTERS
 from roamcast.node.gossip.digest import MAX_IDENTIFIERS
 from roamcast.node.gossip.lost import MAX_LOSSES
-from roamcast.node.gossip.publisher_pull import MAX_ROUTES, PublisherPull
+from roamcast.node.gossip.pull import MAX_ROUTES, Combined, PublisherPull, SubscriberPull
 from roamcast.node.gossip.push import Push
-from roamcast.node.gossip.replies import MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
-from roamcast.node.gossip.subscriber_pull import SubscriberPull
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged

@@ -3,10 +3,8 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.gossip.combined import Combined
-from roamcast.node.gossip.publisher_pull import PublisherPull
+from roamcast.node.gossip.pull import Combined, PublisherPull, SubscriberPull
 from roamcast.node.gossip.push import Push
-from roamcast.node.gossip.subscriber_pull import SubscriberPull
 from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, tagged
 
 PULLS = [SubscriberPull, PublisherPull, Combined]

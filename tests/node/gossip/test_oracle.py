@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing_core import RECOVERIES
-from roamcast.node.gossip.combined import Combined
+from roamcast.node.gossip.pull import Combined
 from roamcast.node.gossip.push import Push
 from tests.node.support.recovery.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
 from tests.support.examples import examples

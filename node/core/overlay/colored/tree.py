@@ -90,6 +90,7 @@ class ColoredTree(Tree):
         return TreeStatus(self._config.root, min(self.depth, MAX_DEPTH), parent, False)
 
     def coloring(self) -> Coloring:
+        """Return the three trees, for the routing. The listener's `tree_changed` follows each change."""
         return Coloring(self._generation, self.color, [layer.links() for layer in self.layers], self.current.exchanged)
 
     def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
@@ -289,6 +290,7 @@ class ColoredTree(Tree):
 
     # ---- fault injection
     def corrupt_clock(self, rng: random.Random) -> None:
+        """Inject a fault: set the timer to a random phase."""
         if self._is_root:
             self.clock.set(rng.random())
         else:
@@ -296,6 +298,7 @@ class ColoredTree(Tree):
         self._recolored_at = self._env.now() + rng.uniform(-1, 1) * self._config.lease
 
     def corrupt_pointers(self, rng: random.Random, probability: float) -> int:
+        """Inject a fault: damage each color, pointer and flag with this probability. Return the count."""
         before = self._state()
         neighbors = rng.sample(sorted(self._neighbors.two_way), min(2, len(self._neighbors.two_way)))
         links = sorted(self._open) + [LinkId.between(self._local, node, 0) for node in neighbors]

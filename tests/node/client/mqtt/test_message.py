@@ -19,7 +19,7 @@ from roamcast.node.client.mqtt.message import (
 )
 from roamcast.node.client.mqtt.notices import Notices
 from roamcast.node.client.received import Received
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 
 SENDER_TIME, RECEIVER_TIME = 500.0, 90_000.0
 PROPERTIES = {

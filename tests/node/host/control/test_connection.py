@@ -10,7 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.host.control import connection, protocol
-from roamcast.node.layers.durable.gap import Gap
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.subscriber import Update
 from roamcast.node.storage import StorageError
 from roamcast.node.util.ratelimit import RateLimiter

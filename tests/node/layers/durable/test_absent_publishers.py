@@ -7,8 +7,8 @@ import pytest
 
 from roamcast.node.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from roamcast.node.layers.durable.chain_table import ChainTable
-from roamcast.node.layers.durable.gap import Gap
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, LINGER
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.stream import MAX_WAIT
 from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain

@@ -5,8 +5,8 @@ import pytest
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import parse
 from roamcast.node.layers.durable import claims
-from roamcast.node.layers.durable.claim import Claim
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.layers.durable.program import Claim
 from tests.node.support.recovery.durable_world import READER, chain
 
 OLD, WIDER, OTHER = "n > 30", "n > 25", "n < 0"

@@ -5,8 +5,8 @@ import pytest
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.layers.durable.cursor import LogPosition
-from roamcast.node.layers.durable.gap import Gap
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.stream import MAX_WAIT
 from tests.node.support.recovery.durable_world import (

@@ -4,8 +4,8 @@ import pytest
 
 from roamcast.node.core.base import capacity
 from roamcast.node.filters import parse
-from roamcast.node.layers.durable.credit import UPDATE_COST
 from roamcast.node.layers.durable.cursor import Cursor
+from roamcast.node.layers.durable.program import UPDATE_COST
 from roamcast.node.layers.durable.stream import MAX_WAIT, SAVE_DISTANCE
 from roamcast.node.wire.options import VERSION, EventOptions
 from tests.node.support.recovery.lone_subscriber import FILTER, LoneSubscriber, entry, event, heartbeat
