@@ -15,6 +15,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from benchmarks import measured
@@ -51,14 +52,17 @@ MAP_WINDOW = (1400, 1300)  # pixels; the player draws its largest map in a windo
 MAP_TIMES = range(7000, 13000, 125)  # in the player's unit of 0.01 s
 FRAME_DURATION = 125  # ms, which gives the player's default speed
 
-# For each example with a study: the options of `plot`, the figure that it draws, and its name in the tutorials.
+# For each figure of an example's study: the options of `plot`, the file that it draws, and its name in the tutorials.
 EXAMPLE_FIGURES = {
-    "prophet": ("--x node.parameters.beta --metric ratio", "figure-ratio.svg", "prophet-ratio.svg"),
-    "own-parts": (
-        "--metric latency_p95 --metric repairs --metric roam_moves --metric bytes_tree",
-        "figure-panels.svg",
-        "own-parts.svg",
-    ),
+    "prophet": [("--x node.parameters.beta --metric ratio", "figure-ratio.svg", "prophet-ratio.svg")],
+    "own-parts": [
+        (
+            "--metric latency_p95 --metric repairs --metric roam_moves --metric bytes_neighbors",
+            "figure-panels.svg",
+            "own-parts.svg",
+        ),
+        ("--phases part_phases", "figure-phases-part_phases.svg", "own-phases.svg"),
+    ],
 }
 
 
@@ -113,15 +117,15 @@ def write_tutorial(name: str, folder: Path) -> None:
 
 
 def example_figure(name: str, folder: Path) -> None:
-    """Save the figure of a tutorial's study. Its plug-ins are loaded from their files, so nothing is installed."""
+    """Save the figures of a tutorial's study. Its plug-ins are loaded from their files, so nothing is installed."""
     example = pages.DOCS / "examples" / name
-    plot_options, drawn, figure = EXAMPLE_FIGURES[name]
     environment = ENVIRONMENT | {"ROAMCAST_ROUTING_PLUGINS": os.pathsep.join(map(str, sorted(example.glob("*.py"))))}
-    sweep = ["sweep", str(example / "study.toml"), "--out", "study"]
-    plot = ["plot", "study", *plot_options.split()]
-    for arguments in (sweep, plot):
-        subprocess.run([sys.executable, "-m", "roamcast.cli", *arguments], cwd=folder, env=environment, check=True)
-    shutil.copyfile(folder / "study" / drawn, pages.DOCS / "tutorials" / figure)
+    roamcast = partial(subprocess.run, cwd=folder, env=environment, check=True)
+    program = [sys.executable, "-m", "roamcast.cli"]
+    roamcast([*program, "sweep", str(example / "study.toml"), "--out", "study"])
+    for plot_options, drawn, figure in EXAMPLE_FIGURES[name]:
+        roamcast([*program, "plot", "study", *plot_options.split()])
+        shutil.copyfile(folder / "study" / drawn, pages.DOCS / "tutorials" / figure)
 
 
 def main() -> None:
