@@ -27,8 +27,8 @@ from roamcast.analysis.io.schema import TABLES, Column
 from roamcast.diagnostics import Diagnostic
 
 _ROUTE_PHASES = {"reconciliation": ("joined", "reconciled"), "cleanup": ("reconciled", "cleaned")}
-# By table, its consecutive phases, each with the columns of its start and its end. A phase is a column too.
-PHASES = {
+# By table, the further columns that are the time between two others.
+_SPANS = {
     "disruptions": {"detection": ("broke", "noticed"), "rejoining": ("noticed", "joined"), **_ROUTE_PHASES},
     "repairs": {"detection": ("lost", "noticed"), "rejoining": ("noticed", "joined"), **_ROUTE_PHASES},
     "handoffs": {
@@ -37,11 +37,17 @@ PHASES = {
         "transfer": ("attached", "served"),
     },
 }
+DOWN = "down (not the protocol's time)"
+# By table, the column of each of its consecutive phases. Only DOWN includes time without a radio path.
+PHASES = {table: {name: name for name in spans} for table, spans in _SPANS.items()}
+PHASES["disruptions"] = {"detection": "detection_seconds", "search": "search_seconds"} | {x: x for x in _ROUTE_PHASES}
+_HOST_PHASES = {"bypass": "bypass_seconds", DOWN: "down_seconds", "return": "return_seconds"}
 # By table, the values of the rows that the built-in metrics leave out. A condition on the same column overrides one.
 _EXCLUDED: dict[str, dict[str, object]] = {
     "disruptions": {"in_window": False, "kind": "startup"},
     "repairs": {"in_window": False},
     "handoffs": {"in_window": False},
+    "interruptions": {"in_window": False},
     "part_phases": {"in_window": False},
     "outcomes": {"local": True, "node_down": True},
 }
@@ -123,7 +129,9 @@ def phase_keys(selection: str, runs: Runs = ()) -> dict[str, str]:
         return _own_phase_keys(f"{table}.seconds{colon}{options}", runs)
     if table not in PHASES:
         raise AnalysisError(f"{table}: has no phases; give {_choices(table, [*PHASES, 'part_phases'])}")
-    return {phase: f"{table}.{phase}{colon}{options}" for phase in PHASES[table]}
+    is_of_hosts = [option for option in options.split(":") if option.startswith("kind=")] == ["kind=host"]
+    columns = _HOST_PHASES if is_of_hosts else PHASES[table]
+    return {phase: f"{table}.{column}{colon}{options}" for phase, column in columns.items()}
 
 
 def _own_phase_keys(key: str, runs: Runs) -> dict[str, str]:
@@ -179,7 +187,7 @@ def _condition_value(metric: RowMetric, name: str, text: str) -> object:
 
 def _numeric_columns(table: str) -> dict[str, Column]:
     columns = [column for column in TABLES[table].columns if column.type in _NUMERIC_TYPES]
-    for phase, (start, end) in PHASES.get(table, {}).items():
+    for phase, (start, end) in _SPANS.get(table, {}).items():
         columns.append(Column(phase, "double", "s", f"the time from `{start}` until `{end}`"))
     return {column.name: column for column in columns}
 
@@ -194,13 +202,24 @@ def read_values(run: RunSummary, metric: RowMetric) -> np.ndarray | None:
     Raises AnalysisError.
     """
     column = "in_window" if metric.column.name == "id" else metric.column.name
-    sources = PHASES.get(metric.table, {}).get(column) or (column,)
+    sources = _SPANS.get(metric.table, {}).get(column) or (column,)
     if (rows := _selected_rows(run, metric, sources)) is None:
         return None
     if metric.column.name == "id":
         return np.ones(len(rows))
     first, *last = (rows[name].cast(pa.float64()).to_numpy() for name in sources)
-    return np.asarray(last[0] - first if last else first)
+    values = np.asarray(last[0] - first if last else first)
+    return _without_partitions(run, metric, values) if column == "rejoining" else values
+
+
+def _without_partitions(run: RunSummary, metric: RowMetric, rejoining: np.ndarray) -> np.ndarray:
+    """Limit each row's time to that in which its disruption's search had a radio path, where that is known."""
+    searches = _selected_rows(run, parse("disruptions.count"), ["id", "search_seconds"])
+    link = "id" if metric.table == "disruptions" else "disruption"
+    if searches is None or (rows := _selected_rows(run, metric, [link])) is None:
+        return rejoining
+    limits = searches["search_seconds"].take(pc.index_in(rows[link], searches["id"])).to_numpy()
+    return np.where(limits < rejoining, limits, rejoining)
 
 
 def _selected_rows(run: RunSummary, metric: RowMetric, columns: Sequence[str]) -> pa.Table | None:

@@ -8,6 +8,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 
+from roamcast.analysis.comparison.row_metrics import DOWN
 from roamcast.analysis.report.line_styles import LineStyle
 
 # The color and the hatching of each phase, so that a figure also works in black and white.
@@ -17,6 +18,10 @@ PHASE_STYLES = {
     "reconciliation": ("#009E73", "xxxx"),
     "transfer": ("#CC79A7", "\\\\\\\\"),
     "cleanup": ("#DDDDDD", "...."),
+    "search": ("#E69F00", "////"),
+    "bypass": ("#0072B2", "||||"),
+    "return": ("#D55E00", "----"),
+    DOWN: ("white", ""),
 }
 BAND_OPACITY = 0.12
 BAR_HEIGHT = 0.7  # of a row
@@ -45,7 +50,7 @@ def draw_phases(axes: Axes, points: pd.DataFrame, row_labels: Sequence[str], sta
         row=rows, end=points.groupby("x", sort=False)["mean"].cumsum() if stacked else points["mean"]
     )
     phases = points.groupby("line", sort=False)
-    for index, ((phase, bars), next_style) in enumerate(zip(phases, cycle(PHASE_STYLES.values()))):
+    for index, ((phase, bars), next_style) in enumerate(zip(phases, cycle(dict.fromkeys(PHASE_STYLES.values())))):
         color, hatch = PHASE_STYLES[phase] if stacked else next_style
         # Short phases end close together, so each has its whisker at another height.
         heights = bars["row"] + BAR_HEIGHT * ((index + 0.5) / len(phases) - 0.5)

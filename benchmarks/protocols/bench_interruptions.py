@@ -10,8 +10,6 @@ The runs go to studies/interruptions and runs/babeld, and finished ones are reus
 
 from dataclasses import replace
 
-from matplotlib.figure import Figure
-
 import roamcast
 from benchmarks import measured
 from benchmarks.measured import ROOT
@@ -44,17 +42,10 @@ def emulate() -> Results:
     return Results([replace(run, setting=EMULATED)])
 
 
-def draw(results: Results) -> Figure:
-    """Return the distributions of the interruptions' times."""
-    return results.plot(cdf=True, by="setting", xscale="log")
-
-
-def main() -> None:
-    stamp = measured.stamp(load=False)
-    emulated = emulate()
-    simulated = roamcast.sweep("interruptions", ROOT / "studies/interruptions")
+def write_section(simulated: Results, emulated: Results, stamp: str) -> None:
+    """Write the figure and the table."""
     results = Results(simulated.runs + emulated.runs)
-    (PAGE.parent / FIGURE).write_bytes(figures.render(draw(results), "svg"))
+    (PAGE.parent / FIGURE).write_bytes(figures.render(results.plot(cdf=True, by="setting", xscale="log"), "svg"))
     rows = []
     for label, runs in (simulated.settings() | {EMULATED: emulated}).items():
         summary = runs.summary()
@@ -63,6 +54,12 @@ def main() -> None:
     table = measured.table(["", "Runs", *COLUMNS.values()], rows)
     text = f"![The distribution of interruption times under five protocols]({FIGURE})\n\n{table}"
     measured.write(PAGE, "benchmarks/protocols/bench_interruptions.py", measured.with_provenance(text, stamp))
+
+
+def main() -> None:
+    stamp = measured.stamp(load=False)
+    emulated = emulate()
+    write_section(roamcast.sweep("interruptions", ROOT / "studies/interruptions"), emulated, stamp)
 
 
 if __name__ == "__main__":

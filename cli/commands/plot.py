@@ -3,6 +3,7 @@
 import argparse
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
@@ -64,7 +65,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--cdf",
         action="store_true",
         help="draw the distribution of the column that --metric names, with a line for each setting (default: "
-        "disruptions.seconds)",
+        "interruptions.seconds)",
     )
     axis.add_argument(
         "--phases",
@@ -109,6 +110,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    from roamcast.analysis.errors import AnalysisError
     from roamcast.analysis.io.catalog import is_study
     from roamcast.analysis.report import figures, labels
 
@@ -125,6 +127,9 @@ def run(args: Arguments) -> int:
     results = load(args, args.paths)
     options = {name: getattr(args, name) for name in ("x", "by", "over", "cdf", "phases", "against", "panels")}
     charts = results.charts(args.metric, **options)
+    if args.phases == ["disruptions"]:
+        with suppress(AnalysisError):  # no host fell
+            charts += results.charts(**options | {"phases": "disruptions:kind=host"})
     chart_warnings = dict.fromkeys(warning for chart in charts for warning in _warnings(chart))
     warnings = [*results.warnings, *chart_warnings]
     ylabels = figures.by_metric(charts, "ylabel", args.ylabel)
