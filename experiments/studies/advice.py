@@ -103,7 +103,7 @@ class Advice(SweepResults):
     def brief(self) -> str:
         """Return the budget, the variants, their ranked differences and the conclusion as text."""
         budget = loss_tables.budget([block[0].left for block in self._blocks])
-        sections = [comparison_table.as_text(budget)] if budget else []
+        sections = [comparison_table.as_text(budget)] if budget.headings else []
         if self._tried:
             sections.append("\n".join(["Variants:", *map(_describe, self._tried)]))
         sections.append(self.ranking.brief())

@@ -18,7 +18,7 @@ from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, out_file
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.studies import worst_disruptions
-from roamcast.analysis.report.studies.comparison_table import Cell
+from roamcast.analysis.report.studies.comparison_table import Cell, Row, Table
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
 
@@ -28,15 +28,6 @@ LISTED = (
 )
 PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "interruption_median")
 MAX_DISRUPTIONS = 10
-type Row = Sequence[str | Cell]
-
-
-class Table(NamedTuple):
-    title: str
-    header: list[str]
-    blocks: Sequence[Sequence[Row]]
-    footnotes: list[str]
-    label_columns: int = 1
 
 
 class Figure(NamedTuple):
@@ -52,24 +43,19 @@ class Page(NamedTuple):
     title: str
     subtitle: str
     figures: list[Figure]
-    table: Table
-    losses: Mapping[str, Table] = {}  # by the id of the heading
-    findings: Table | None = None
+    tables: Mapping[str, Table]  # by the id of the heading: `numbers`, and any of `findings`, `budget` and `losses`
 
 
 def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[str], path: Path) -> None:
     """Write the report of runs that differ only in their seed, and name the `failed` ones. Raises AnalysisError."""
-    rows = [
-        [
-            f"{metric.section}: {metric.label}",
-            format_estimate(mean, metric.form),
-            *(format_cell(numbers[metric.key], metric.form) for numbers in summary.numbers),
-        ]
-        for metric in with_counters(summary)
-        if metric.key in summary and (mean := summary.estimate(metric.key)).runs
-    ]
+    rows = []
+    for metric in with_counters(summary):
+        if metric.key in summary and (mean := summary.estimate(metric.key)).runs:
+            values = [format_cell(numbers[metric.key], metric.form) for numbers in summary.numbers]
+            cells = list(map(Cell, [format_estimate(mean, metric.form), *values]))
+            rows.append(Row(f"{metric.section}: {metric.label}", cells))
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."
-    table = Table("All metrics", ["metric", "mean", *(f"seed {seed}" for seed in summary.seeds)], [rows], [footnote])
+    table = Table("All metrics", ["mean", *(f"seed {seed}" for seed in summary.seeds)], [rows], [footnote], ["metric"])
     groups = [RunGroup("", runs)]
     styles = line_styles.of_runs(runs)
     figures = []
@@ -78,7 +64,7 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[st
     figures += delivery_over_time(groups, styles)
     figures += _losses(runs)
     title, _, subtitle = summary.title.partition(": ")
-    write_page(Page(title, subtitle, figures, table), groups, summary.diagnostics, failed, path)
+    write_page(Page(title, subtitle, figures, {"numbers": table}), groups, summary.diagnostics, failed, path)
 
 
 def write_page(

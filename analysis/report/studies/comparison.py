@@ -37,14 +37,12 @@ class ComparisonReport:
     trend_comparisons: Sequence[Comparison] = ()
 
     def __repr__(self) -> str:
-        return "\n".join([as_text(self._table()), *(one_line(item.format()) for item in self.diagnostics)])
+        table = comparison_table.build(self.comparisons, self.trend_comparisons)
+        return "\n".join([as_text(table), *(one_line(item.format()) for item in self.diagnostics)])
 
     def brief(self) -> str:
         """Return the short table with which `sweep` ends: the differences in a few metrics, with the same verdicts."""
-        return as_text(self._table(BRIEF_METRICS))
-
-    def _table(self, brief: Sequence[str] = ()) -> comparison_table.Table:
-        return comparison_table.build(self.comparisons, self.trend_comparisons, brief)
+        return as_text(comparison_table.build(self.comparisons, self.trend_comparisons, BRIEF_METRICS))
 
     def _repr_html_(self) -> str:
         return f'<pre style="white-space: pre">{html.escape(repr(self))}</pre>'
@@ -84,8 +82,7 @@ class ComparisonReport:
         if path.suffix == ".html":
             from roamcast.analysis.report.studies import study_report
 
-            tables = self._table(BRIEF_METRICS), self._table()
-            study_report.write(self.comparisons, *tables, self.diagnostics, self.styles, self.failed, path)
+            study_report.write(self, path)
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":

@@ -1,4 +1,4 @@
-"""Tables of each setting's losses: by the parts of the budget, and by reason. Each is None if it would be empty."""
+"""Tables of each setting's losses: by the parts of the budget, and by reason. Either may have no column."""
 
 import math
 from collections.abc import Sequence
@@ -13,7 +13,7 @@ from roamcast.analysis.report.text import format_value
 _QUANTITIES = {"lost": ("lost pairs", "count"), "delay": ("summed delay", "seconds")}  # each with its name and form
 
 
-def budget(groups: Sequence[RunGroup]) -> Table | None:
+def budget(groups: Sequence[RunGroup]) -> Table:
     """Return the means of the lost pairs and of the delay, with a column for each part that has some."""
 
     def mean(group: RunGroup, quantity: str, part: str) -> float:
@@ -28,10 +28,10 @@ def budget(groups: Sequence[RunGroup]) -> Table | None:
     parts = [part for part in PARTS if any(mean(group, one, part) > 0 for group in groups for one in _QUANTITIES)]
     blocks = [[row(group, quantity) for group in groups] for quantity in _QUANTITIES]
     notes = [f"{part}: {PARTS[part]}" for part in parts]
-    return Table("Budget of a mean run", parts, blocks, notes, ("", "setting")) if parts else None
+    return Table("Budget of a mean run", parts, blocks, notes, ("", "setting"))
 
 
-def reasons(groups: Sequence[RunGroup]) -> Table | None:
+def reasons(groups: Sequence[RunGroup]) -> Table:
     """Return the shares of the expected pairs that were lost, the most frequent reason first."""
     shares = {reason: {group.label: _lost_share(group, reason) for group in groups} for reason in REASONS}
     totals = {reason: sum(share for share in shares[reason].values() if share > 0) for reason in REASONS}  # without NaN
@@ -42,7 +42,7 @@ def reasons(groups: Sequence[RunGroup]) -> Table | None:
     names = [reason.replace("_", " ") for reason in found]
     notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
     notes += [f"{name}: {REASONS[reason]}" for name, reason in zip(names, found)]
-    return Table("Why events were lost", names, [rows], notes, ["setting"]) if found else None
+    return Table("Why events were lost", names, [rows], notes, ["setting"])
 
 
 def _lost_share(group: RunGroup, reason: str) -> float:

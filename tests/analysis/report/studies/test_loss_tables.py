@@ -18,7 +18,7 @@ def test_losses_are_each_runs_share_of_its_expected_pairs_with_the_most_frequent
     assert table.headings == ["late", "radio"]
     assert texts(table.blocks[0]) == ["old 20.0 % 5.0 %", "new 0.0 % 10.0 %"]
     assert table.notes[1] == "late: delivered after the deadline"
-    assert loss_tables.reasons([RunGroup("", samples([{"expected": 5}]))]) is None
+    assert loss_tables.reasons([RunGroup("", samples([{"expected": 5}]))]).headings == []
 
 
 def test_the_budget_has_the_parts_that_cost_something_and_no_zero_for_what_was_not_measured():
@@ -29,4 +29,4 @@ def test_the_budget_has_the_parts_that_cost_something_and_no_zero_for_what_was_n
     lost, delay = map(texts, table.blocks)
     assert lost == ["lost pairs, tree 0 3.5 0", "lost pairs, mqtt 0 - 9"]
     assert delay == ["summed delay, tree 1.00 s 0 ms 0 ms", "summed delay, mqtt 0 ms - 0 ms"]
-    assert loss_tables.budget([RunGroup("", samples([1.0]))]) is None
+    assert loss_tables.budget([RunGroup("", samples([1.0]))]).headings == []

@@ -29,9 +29,7 @@ def test_avoidable_losses_rank_before_delay_and_what_was_unavoidable_never():
 
 def test_a_report_has_no_worst_disruptions_if_nothing_was_avoidable(tmp_path):
     run = run_with(("a", True, 0, 0.0, 99, 0))
-    combined.write_page(
-        combined.Page("", "", [], combined.Table("", [], [], [])), [RunGroup("", [run])], [], [], tmp_path / "x.html"
-    )
+    combined.write_page(combined.Page("", "", [], {}), [RunGroup("", [run])], [], [], tmp_path / "x.html")
     assert "Worst disruptions" not in (tmp_path / "x.html").read_text()
 
 
