@@ -8,6 +8,7 @@ import pandas as pd
 
 from roamcast.analysis.comparison import repetitions
 from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
+from roamcast.analysis.comparison.trends import line_keys
 from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics.bins import AXIS_LABELS
@@ -91,15 +92,16 @@ def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
     if x is not None:  # the key that controls the measured value, as churn.uptime controls host_churn
         return sorted(candidates, key=lambda key: -_effect(runs, key, x))[:1]
     numeric = [key for key in candidates if _numeric_axis(runs, key)]
-    if not by and not any(run.has_label for run in runs):
+    if not by and not (all(run.has_label for run in runs) and factors(runs, ["label"])):
         numeric = [key for key in numeric if _makes_lines(runs, key)]
     return sorted(numeric, key=lambda key: -len(partition(runs, [key])))[:1] or candidates
 
 
 def _makes_lines(runs: Runs, key: str) -> bool:
-    """Return whether a key makes curves. One with two values, which only some settings switch, does not."""
-    lines = partition(runs, factors(runs, [key]))
-    return len(partition(runs, [key])) > 2 or all(len(partition(line, [key])) > 1 for line in lines)
+    """Return whether a key makes curves. One that only a few settings switch does not."""
+    lengths = [len(partition(line, [key])) for line in partition(runs, line_keys(runs, key))]
+    alone = lengths.count(1)
+    return not alone or (len(partition(runs, [key])) > 2 and alone < sum(lengths) / 2)
 
 
 def _line_keys(runs: Runs, x_keys: Sequence[str]) -> list[str]:

@@ -181,3 +181,17 @@ def test_bins_are_in_the_order_of_their_edges_with_a_line_for_each_setting():
     assert list(chart_bins(runs, bins, "ratio", "speed", (), "timed", styles).points["mean"]) == [0.25] * 3
     with pytest.raises(AnalysisError, match="speed: no expected delivery"):
         chart_bins(runs, bins[bins["low"].isna()], "ratio", "speed", (), None, styles)
+
+
+@pytest.mark.parametrize("grid", ["", ": uptime=15"])
+def test_variants_that_each_change_another_key_get_a_row_each(grid):
+    base = {"node.refresh": 10, "node.hello_interval": 0.5, "node.hello_up": 3}
+    variants = {
+        "as given": {},
+        "quick": {"node.hello_interval": 0.25},
+        "first": {"node.hello_up": 1},
+        "slow refresh": {"node.reconcile": "none", "node.refresh": 2},
+        "quick refresh": {"node.reconcile": "none", "node.refresh": 0.1},
+    }
+    runs = [run for name, keys in variants.items() for run in samples([0.5, 0.6], base | keys, setting=name + grid)]
+    assert list(Results(runs).chart().points["x"]) == list(variants)
