@@ -230,7 +230,7 @@ def test_repairs_and_handoffs_use_only_the_public_interface(folder):
     assert used - own <= documented
     imported = {name for path in paths for _, name in imports(parsed(path))}
     foreign = {name for name in imported if name.partition(".")[0] not in sys.stdlib_module_names}
-    assert all(name.startswith(("node.repair", "node.handoff")) for name in foreign)
+    assert all(name.startswith(("node.repair", "node.handoff", "node.parts")) for name in foreign)
 
 
 def test_mesh_strategies_and_the_example_use_only_the_public_interface():
