@@ -1,4 +1,4 @@
-"""Finds when the routes were right again after a join, by a replay of the brokers' tables (routing_tables.py)."""
+"""Finds when the routes were right again after a join, by a replay of the brokers' tables."""
 
 import math
 from collections.abc import Callable, Iterable, Sequence
@@ -9,8 +9,10 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from roamcast.analysis.disruptions.evidence import RecordTimes
-from roamcast.analysis.disruptions.routing_tables import EVERYTHING, FilterSet, Hop, RoutingTables, filter_sets
 from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.routing import FilterSet, Hop, RoutingTables
+from roamcast.analysis.stabilization.probes import probe_sets
+from roamcast.analysis.stabilization.recovery_time import MAX_FILTERS
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -18,6 +20,7 @@ if TYPE_CHECKING:
     from roamcast.analysis.disruptions.episodes import Episode, Gap
     from roamcast.analysis.network.modes import BroadcastTimes
 
+EVERYTHING: FilterSet = -1
 _DOWN, _LINK, _ROUTES, _WATCH = range(4)  # the order within one instant
 
 
@@ -70,7 +73,7 @@ def answer(watches: Iterable[Watch], changed: pd.DataFrame, tree_links: pd.DataF
 
     changes = [_Change(watch.since, _WATCH, partial(watcher.add, watch)) for watch in watches]
     for broker, down in iter_rows(uptime, "node", "down"):
-        changes.append(_Change(down, _DOWN, partial(tables.forget_clients, broker)))
+        changes.append(_Change(down, _DOWN, partial(tables.forget, broker)))
     for link, i, j, up, down in iter_rows(tree_links, "link", "i", "j", "up", "down"):
         toggle = partial(tables.toggle_link, link, i, j)
         changes += [_Change(up, _LINK, toggle), _Change(down, _LINK, toggle)]
@@ -87,6 +90,23 @@ def answer(watches: Iterable[Watch], changed: pd.DataFrame, tree_links: pd.DataF
         for change in simultaneous:
             change.apply()
         watcher.check(t)
+
+
+def filter_sets(changed: pd.DataFrame) -> dict[str, FilterSet]:
+    """Return each filter's set by its hash, given all `routes_changed` records.
+
+    The result is empty if the filters are too many to compare by what they match.
+    """
+    hashes = set().union(*changed["added"])
+    constraints = {}
+    for descriptions in changed["filters"]:
+        for description in descriptions or ():
+            constraints[description["hash"]] = description["constraints"]
+    if constraints.keys() >= hashes:
+        return probe_sets(constraints) if len(constraints) <= MAX_FILTERS else {}
+    # Without covering, only the wildcard is described.
+    sets = {key: 1 << bit for bit, key in enumerate(hashes)}
+    return sets | dict.fromkeys(hashes.intersection(constraints), EVERYTHING)
 
 
 class _Watcher:

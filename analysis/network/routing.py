@@ -1,6 +1,7 @@
-"""Computes the correct routing tables from the tree, the subscriptions and the advertisements.
+"""The brokers' routing tables as they recorded them, and as they should be.
 
-jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. Filters are represented by sets of probes (probes.py).
+A link's correct entries are the filters of all clients behind it (cugola-frey-murphy-picco-dynamic-topology, II-A).
+`Routing` adds hierarchies and advertisements (jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2).
 """
 
 from collections import Counter, defaultdict
@@ -8,6 +9,92 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from roamcast.topologies.scenario.validation.stabilization import floods
+
+type Hop = tuple[Any, ...]  # a broker, and one of its links or clients
+FilterSet = int  # with a bit for each filter or, if filters cover others, for each probe (probes.py)
+
+
+class RoutingTables:
+    """The tables and tree links of all brokers at one time."""
+
+    def __init__(self, sets: Mapping[str, FilterSet], parents: Mapping[int, float] | None = None) -> None:
+        """`sets` are by the filters' hashes. With the `parents` of a hierarchy, filters travel only upward."""
+        self.routed: defaultdict[Hop, FilterSet] = defaultdict(int)
+        self._sets = sets
+        self._parents = parents
+        self._entries: defaultdict[int, dict[Hop, set[str]]] = defaultdict(dict)  # by broker
+        self._links: defaultdict[int, dict[str, int]] = defaultdict(dict)  # each broker's neighbors, by link
+        self._clients: defaultdict[int, set[str | None]] = defaultdict(set)
+        self._correct: dict[int, dict[Hop, FilterSet]] = {}  # caches `correct_entries`
+
+    def edit(self, hop: Hop, added: Iterable[str], removed: Iterable[str]) -> None:
+        """Change the entries of a hop, given by their hashes."""
+        entries = self._entries[hop[0]].setdefault(hop, set())
+        entries.difference_update(removed)
+        entries.update(added)
+        routed = 0
+        for key in entries:
+            routed |= self._sets[key]
+        self.routed[hop] = routed
+
+    def edit_client(self, broker: int, client: str | None, added: Iterable[str], removed: Iterable[str]) -> None:
+        self._clients[broker].add(client)
+        self.edit((broker, client), added, removed)
+        self._correct.clear()
+
+    def forget(self, broker: int) -> Iterable[Hop]:
+        """Empty the tables of a broker that has stopped, and return their hops."""
+        hops = self._entries.pop(broker, {})
+        for hop in hops:
+            del self.routed[hop]
+        self._correct.clear()
+        return hops
+
+    def toggle_link(self, link: str, i: int, j: int) -> None:
+        """Open the tree link, or close it if it is open."""
+        for near, far in ((i, j), (j, i)):
+            if self._links[near].pop(link, None) is None:
+                self._links[near][link] = far
+        self._correct.clear()
+
+    def correct_entries(self, broker: int) -> dict[Hop, FilterSet]:
+        """Return what each link in the broker's tree should route, at both its ends."""
+        if broker in self._correct:
+            return self._correct[broker]
+        outward = self._edges_from(broker)
+        inward = [(child, link, parent) for parent, link, child in outward]
+        brokers = {broker, *(child for child, _, _ in inward)}
+        correct: dict[Hop, FilterSet] = {}
+        while True:
+            before = correct.copy()
+            for near, link, far in (*reversed(outward), *inward):  # from the leaves to the root, and back
+                if self._parents is None or self._parents.get(far) == near:
+                    correct[near, link] = self._wanted(far, link, correct)
+            if len(outward) < len(brokers) or correct == before:  # Only a cycle needs several rounds.
+                break
+        self._correct |= dict.fromkeys(brokers, correct)
+        return correct
+
+    def _edges_from(self, root: int) -> list[tuple[int, str, int]]:
+        """Return the parent, the link and the child of each edge in the root's tree, breadth first."""
+        edges = {}
+        queue = [root]
+        for parent in queue:
+            for link, child in self._links[parent].items():
+                if link not in edges:
+                    edges[link] = parent, link, child
+                    queue.append(child)
+        return list(edges.values())
+
+    def _wanted(self, broker: int, link: str, correct: Mapping[Hop, FilterSet]) -> FilterSet:
+        """Return the filters that a broker needs from one link: those of its clients and of its other links."""
+        wanted = 0
+        for client in self._clients[broker]:
+            wanted |= self.routed[broker, client]
+        for other in self._links[broker]:
+            if other != link:
+                wanted |= correct.get((broker, other), 0)
+        return wanted
 
 
 class TableHop(NamedTuple):
@@ -46,34 +133,26 @@ class Routing:
 
         With advertisements, a link needs routes only for the events that can be published on its near side.
         """
-        directions = []
-        if not self.floods:
-            for link, i, j in self.links:
-                directions += [(link, i, j), (link, j, i)]
-        behind = self._propagate(
-            (link, i, j) for link, i, j in directions if not self.hierarchical or self.parents.get(i) == j
-        )
+        links = [] if self.floods else list(self.links)
+        behind = self._behind(links, advertised=False) | self._behind(links, advertised=True)
         expected = {hop: ExpectedRoutes(probes, probes) for hop, probes in behind.items()}
-        if self._advertised:
-            for link, near, far in directions:
-                wanted = behind[TableHop(near, link)]
-                offered = behind[TableHop(far, link, advertised=True)]
+        for link, i, j in links if self._advertised else ():
+            for near, far in ((i, j), (j, i)):
+                wanted = behind.get(TableHop(near, link), 0)
+                offered = behind.get(TableHop(far, link, advertised=True), 0)
                 expected[TableHop(near, link)] = ExpectedRoutes(wanted & offered, wanted)
         return expected
 
-    def _propagate(self, directions: Iterable[tuple[str, int, int]]) -> defaultdict[TableHop, int]:
-        """Return the probes behind each hop, by sending filters over each (link, from, to) until nothing changes."""
-        behind: defaultdict[TableHop, int] = defaultdict(int)
+    def _behind(self, links: list[tuple[str, int, int]], advertised: bool) -> dict[TableHop, FilterSet]:
+        """Return the probes behind each hop of the subscription tables, or of the advertisement tables."""
+        tables = RoutingTables(self.probes_by_filter, self.parents if self.hierarchical else None)
         for hop, hash_ in (*self.subscriptions, *self.sources):
-            behind[hop] |= self.probes_by_filter[hash_]
-        outgoing = defaultdict(list)
-        for link, sender, receiver in directions:
-            for advertised in (False, True):
-                outgoing[sender, advertised].append(TableHop(receiver, link, None, advertised))
-        queue = list(behind)
-        for hop in queue:
-            for onward in outgoing[hop.node, hop.advertised]:
-                if onward.link != hop.link and behind[hop] & ~behind[onward]:
-                    behind[onward] |= behind[hop]
-                    queue.append(onward)
+            if hop.advertised == advertised:
+                tables.edit_client(hop.node, hop.client, [hash_], [])
+        behind = {TableHop(node, None, client, advertised): probes for (node, client), probes in tables.routed.items()}
+        for link in links:
+            tables.toggle_link(*link)
+        for link, i, j in links:
+            for near in (i, j):
+                behind[TableHop(near, link, None, advertised)] = tables.correct_entries(near).get((near, link), 0)
         return behind

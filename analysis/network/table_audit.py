@@ -5,14 +5,14 @@ docs/concepts/stabilization.md explains the rules for blame.
 """
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial, reduce
 from itertools import groupby
 from operator import or_
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcast.analysis.network.routing import ExpectedRoutes, Routing, TableHop
+from roamcast.analysis.network.routing import ExpectedRoutes, Routing, RoutingTables, TableHop
 from roamcast.node.schema.record_values import TABLE_POLL
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ class TableReplay:
 
     def __init__(self, routing: Routing) -> None:
         self.routing = routing
-        self._entries: defaultdict[TableHop, set[str]] = defaultdict(set)
+        self._recorded = RoutingTables(routing.probes_by_filter)
         self._expected: dict[TableHop, ExpectedRoutes] = {}
         self._outdated = True  # whether `_expected` must be recomputed
         self._touched: set[TableHop] = set()
@@ -141,14 +141,12 @@ class TableReplay:
 
     def edit(self, hop: TableHop, added: Iterable[str], removed: Iterable[str]) -> None:
         if hop.link is None or not self.routing.floods:
-            self._entries[hop] = self._entries[hop].difference(removed).union(added)
+            self._recorded.edit(hop, added, removed)
             self._touched.add(hop)
 
     def clear(self, node: int) -> None:
         """Remove a stopped broker's tables, sessions and advertisements."""
-        for hop in [hop for hop in self._entries if hop.node == node]:
-            del self._entries[hop]
-            self._touched.add(hop)
+        self._touched.update(map(TableHop._make, self._recorded.forget(node)))
         for source in [source for source in self.routing.sources if source[0].node == node]:
             self.count(self.routing.sources, source, -1)
 
@@ -181,7 +179,7 @@ class TableReplay:
         return [*self._closed, *(error for errors in self._open.values() for error in errors)]
 
     def _compare(self, hop: TableHop, at: float, excused: int) -> None:
-        actual = _union(self.routing.probes_by_filter[key] for key in self._entries[hop])
+        actual = self._recorded.routed.get(hop, 0)
         expected = self._expected.get(hop, ExpectedRoutes())
         wrong = {True: expected.needed & ~actual, False: actual & ~expected.allowed}  # by `missing`
         remaining = []

@@ -1,6 +1,7 @@
 """Recorded and correct tables on a chain of three brokers, as its clients and links change."""
 
-from roamcast.analysis.disruptions.routing_tables import EVERYTHING, RoutingTables, filter_sets
+from roamcast.analysis.disruptions.routes import EVERYTHING, filter_sets
+from roamcast.analysis.network.routing import RoutingTables
 from tests.analysis.support.memory_tables import frame
 
 
@@ -15,13 +16,21 @@ def test_the_correct_entries_follow_each_change_of_a_client_or_a_link():
         tables.edit_client(2, "app", ["y"], [])
         tables.edit_client(2, "other", ["z"], [])
         assert tables.correct_entries(0) == {(0, "A"): 6, (1, "A"): 1, (1, "B"): 6, (2, "B"): 1}
-        tables.forget_clients(2)
+        tables.forget(2)
         assert tables.correct_entries(2) == {(0, "A"): 0, (1, "A"): 1, (1, "B"): 0, (2, "B"): 1}
         tables.edit_client(2, "other", ["y"], [])  # Its former filter is gone.
         assert tables.correct_entries(2)[0, "A"] == 2
-        tables.forget_clients(2)
+        tables.forget(2)
         tables.correct_entries(1)
         tables.toggle_link("B", 2, 1)
+
+
+def test_on_a_cycle_a_filter_lies_behind_every_link():
+    tables = RoutingTables({"x": 1})
+    for link in (("A", 0, 1), ("B", 1, 2), ("C", 0, 2)):
+        tables.toggle_link(*link)
+    tables.edit_client(1, "app", ["x"], [])
+    assert list(tables.correct_entries(0).values()) == [1] * 6
 
 
 def test_a_removed_entry_leaves_what_other_entries_route():
