@@ -289,8 +289,13 @@ class Disruptions(NamedTuple):
         return float((self.rows[end] - self.rows[start]).dropna().median())
 
     def total(self, column: str) -> float:
-        """Return the sum of a column, or NaN if a value is unknown."""
-        return float(self.rows[column].sum(skipna=False))
+        """Return the sum of a column over the tree's rows, or NaN if a value is unknown."""
+        return float(self.on_tree[column].sum(skipna=False))
+
+    @property
+    def on_tree(self) -> pd.DataFrame:
+        """The rows whose messages are counted."""
+        return self.rows[~self.rows["without_tree"]]
 
 
 class Interruptions(NamedTuple):

@@ -323,10 +323,10 @@ METRICS: list[Metric] = [
            of(Disruptions, lambda f: f.median_wait("joined", "cleaned")),
            "time from the join until the stale routes were gone too", shown="known", compared=True),
     Metric("reconciliation_messages", "Disruptions", "reconciliation, messages", "number", LOWER,
-           of(Disruptions, lambda f: share(f.total("reconciliation_messages"), len(f.rows))),
-           "per disruption, with the subscriptions and withdrawals that it caused", shown="known", compared=True),
+           of(Disruptions, lambda f: share(f.total("reconciliation_messages"), len(f.on_tree))),
+           "per disruption of the tree, with the routing updates that it caused", shown="known", compared=True),
     Metric("reconciliation_bytes", "Disruptions", "reconciliation, bytes", "bytes", LOWER,
-           of(Disruptions, lambda f: share(f.total("reconciliation_bytes"), len(f.rows))),
+           of(Disruptions, lambda f: share(f.total("reconciliation_bytes"), len(f.on_tree))),
            "the size of those messages, per disruption", shown="known", compared=True, plain=True),
 
     Metric("latency_mean", "Latency", "mean end-to-end delay", "seconds", LOWER, of(Flows, lambda f: f.delay),

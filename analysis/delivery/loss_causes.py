@@ -63,6 +63,7 @@ NOT_SUBSCRIBED_AGAIN = "stale_route", "the client had not yet subscribed again a
 NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 SUBSCRIBER_AWAY = SUBSCRIBER_DOWN, "the subscriber's host was down when it was published"
 SUBSCRIBER_FELL = SUBSCRIBER_DOWN, "the subscriber's host went down before it came"
+NOT_LISTENING = "separate_trees", "the next host had not yet joined its neighbors, who had left the tree"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
@@ -353,11 +354,21 @@ class LossClassifier:
         if broker in self._trace.seen:
             return BROKER_KEPT if broker != host else NOT_DELIVERED, (None, None)
         cause, hop = self._mesh.cause(broker)
+        if cause[0] == "radio" and hop[1] is not None and self._was_alone_on_tree(hop[1]):
+            return NOT_LISTENING, hop
         # A holder that dropped the event from its queue on the tree has nothing to send after leaving the tree.
         is_dropped = any(reason == "congestion" for _, reason in self._trace.dropped.values())
         if cause[0] == "not_forwarded" and is_dropped:
             return DROPS["congestion"], hop
         return cause, hop
+
+    def _was_alone_on_tree(self, host: int) -> bool:
+        """A node of the default strategy starts on a tree of its own, and takes no broadcast until it has left that."""
+        published = self._event.published
+        if self._config.treeless or self._is_limited_flood or host in self._state.devices:
+            return False
+        has_left = self._evidence.broadcast_times.overlap(host, published, published + TRANSIT)
+        return not has_left and not self._evidence.forest.neighbors({host}, published)
 
     def _broker_of(self, host: int) -> int:
         """Return the broker to which a roaming client was attached, or else the host itself."""

@@ -199,7 +199,9 @@ def _outcomes(
         if deliveries:
             first = deliveries[0]
             delivered, hops, recovered = first.t, first.hops, first.recovered
-            if host != source:  # The nodes count only the links between brokers.
+            if state.evidence and state.evidence.middleware:
+                hops = None
+            elif host != source:  # The nodes count only the links between brokers.
                 hops += (source in devices) + (host in devices)
         clock_error = config.max_clock_offset(source, host)
         subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)

@@ -100,16 +100,20 @@ class RouteFinder:
         return self._off_tree.overlap_any(hosts, wait.published, wait.until)
 
     def _episode_of(self, wait: Wait, previous: Wait | None) -> Episode | None:
-        join = self._last_join(wait)
-        if wait.reason not in _SYMPTOMS:  # A host that has just returned also misses frames that others do not repeat.
-            has_returned = join and join.episode.is_return_of(wait) and wait.due - join.t <= 2 * self._in_flight
-            return join.episode if join and has_returned and wait.reason == "radio" else None
+        if wait.reason == "radio":  # A host that has just returned also misses frames that nobody repeats for it.
+            join = self._last_join(wait, max(wait.last_served, wait.due - 2 * self._in_flight))
+            return join.episode if join and join.episode.is_return_of(wait) else None
+        if wait.reason not in _SYMPTOMS:
+            return None
         is_routed = self._is_routed(wait)
         if is_routed and (broken := self._sent_over(wait)):
             return self._episode_at(broken)
         if previous and previous.episode and previous.flow == wait.flow and wait.published <= previous.until:
             return previous.episode
-        since = join.t if join else self._since(wait)
+        memory = self._in_flight * (1 if wait.in_time else MEMORY)  # A mere delay has many causes.
+        since = max(wait.last_served, wait.due - memory)
+        if join := self._last_join(wait, since):
+            since = join.t
         last_route = self._unicasts[wait.last_event] if since == wait.last_served else []
         if is_routed and (broken := self._latest_break(wait, since, last_route)):
             return self._episode_at(broken)
@@ -119,14 +123,9 @@ class RouteFinder:
             return self.found.setdefault(closed, Episode("route", "closed", *closed))
         return join.episode if join else None
 
-    def _since(self, wait: Wait) -> float:
-        """Return the time before which nothing explains the wait. A mere delay has many causes, so it has less time."""
-        memory = self._in_flight * (1 if wait.in_time else MEMORY)
-        return max(wait.last_served, wait.due - memory)
-
-    def _last_join(self, wait: Wait) -> _Join | None:
-        """Return the latest join of the pair's two hosts since its flow was last served."""
-        first = bisect_right(self._joins, self._since(wait), key=_TIME)
+    def _last_join(self, wait: Wait, since: float) -> _Join | None:
+        """Return the latest join of the pair's two hosts before it was due."""
+        first = bisect_right(self._joins, since, key=_TIME)
         last = bisect_right(self._joins, wait.due, key=_TIME)
         for join in reversed(self._joins[first:last]):
             cut_off, rest = join.parts

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 import pandas as pd
 
 from roamcast.analysis.disruptions import service
+from roamcast.analysis.disruptions.evidence import RecordTimes
 from roamcast.analysis.disruptions.replay import find_episodes
 from roamcast.analysis.network import modes, uptime
 
@@ -36,9 +37,18 @@ def run_episodes(
 
     without_tree = running if run.treeless else modes.suspensions(records, running)
     links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
+    parents = RecordTimes(records["tree_state"].dropna(subset="parent"), "node", "parent")
+    links = [_with_child(link, parents) if link.id else link for link in links]
     departures = uptime.departures(running, records["node_stopped"], run.ended)
     startup_until = max(run.window[0], running["up"].min() + STARTUP_SPREAD)
     return find_episodes(links, contacts, running, departures, clients, startup_until, run.ended)
+
+
+def _with_child(link: service.ServiceLink, parents: RecordTimes) -> service.ServiceLink:
+    """The child is the end that last named the other as its parent."""
+    i_named_j = parents.between(0.0, link.down, link.i, link.j)[-1:]
+    j_named_i = parents.between(0.0, link.down, link.j, link.i)[-1:]
+    return link._replace(child=link.j if j_named_i > i_named_j else link.i)
 
 
 def _links_to(unrecorded: Collection[int], spans: Intervals) -> pd.DataFrame:

@@ -2,7 +2,8 @@
 
 Episodes overlap, so three rules decide which of their gaps (episodes.py) a new link closes:
 
-- At a cut, the smaller part gets a new gap, and the larger one inherits the older gaps.
+- At a cut, the smaller part gets a new gap, and the larger one inherits the older gaps. Of equal parts, that
+  without the root counts as the smaller.
 - A join closes one gap: that of the smaller part, towards the other.
 - A host that goes down gets a gap of its own. So does each part that it connected, except for the largest.
 """
@@ -122,7 +123,7 @@ class _Replay:
         self._remove(link)
         if self._parts.are_connected(link.i, link.j):
             return
-        host, peer = sorted((link.i, link.j), key=self._part_size)
+        host, peer = sorted((link.i, link.j), key=lambda end: (self._part_size(end), end != link.child))
         cause = "radio" if link.lost_contact else "closed"
         episode = self._begin(Episode(link.kind, cause, t, host, peer, tree_link_ids([link])))
         owner = host if link.kind == "client" else None

@@ -23,6 +23,7 @@ class ServiceLink(NamedTuple):
     down: float
     lost_contact: bool  # otherwise an end closed it
     id: str | None = None  # of a tree link
+    child: int | None = None  # the end of a tree link that was farther from the root when it ended
 
 
 def tree_link_ids(links: Iterable[ServiceLink]) -> list[str]:

@@ -40,6 +40,7 @@ def build_table(
     """Return the table without its traffic.
 
     The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
+    The column `without_tree` marks the rows whose phases and messages no record shows.
     """
     avoidable = defaultdict(list)
     for wait in costs.waits.pairs:
@@ -61,8 +62,9 @@ def build_table(
         if episode.kind == "route":
             row["outcome"] = "open" if math.isnan(row["resumed"]) else "rerouted"
         row["seconds"] = round(end - episode.broke, 6)
+        row["without_tree"] = _is_without_tree(episode, off_tree)
         if run.radio_known:
-            row |= _path_columns(episode, row, waits, end, _is_without_tree(episode, off_tree))
+            row |= _path_columns(episode, row, waits, end)
             row["avoidable_pairs"] = sum(not wait.in_time for wait in waits)
             row["avoidable_delay"] = round(sum(wait.avoidable_delay for wait in waits), 6)
         rows.append(row)
@@ -165,9 +167,10 @@ def _is_without_tree(episode: Episode, off_tree: BroadcastTimes) -> bool:
     return episode.host is not None and off_tree.overlap(episode.host, episode.broke, episode.broke)
 
 
-def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float, is_without_tree: bool) -> Row:
+def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float) -> Row:
     """Divide the seconds between physics and the protocol's phases. The last gap or wait ended at `end` (s)."""
     broke = episode.broke
+    is_without_tree = row["without_tree"]
     columns: Row = {}
     spans = [(broke, end)] if episode.kind == "route" else times_with_path(episode.gaps, end)
     relayed = [wait for wait in waits if wait.due < end and not episode.is_return_of(wait)]

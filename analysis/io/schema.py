@@ -153,7 +153,7 @@ TABLES = {
             ),
             Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
             Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
-            Column("hops", "int64", "", "links crossed, also those of roaming clients; null: never delivered"),
+            Column("hops", "int64", "", "links crossed, also those of roaming clients; null if unknown"),
             Column(
                 "recovered",
                 "bool",

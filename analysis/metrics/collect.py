@@ -13,6 +13,7 @@ from roamcast.analysis.definitions import facts, registry
 from roamcast.analysis.disruptions.interruptions import interruption_facts
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
+from roamcast.analysis.metrics.unmeasured import without_unmeasured
 from roamcast.analysis.network import modes, parts, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
@@ -58,9 +59,8 @@ def run_metrics(result: RunResult) -> dict[str, float]:
     """Return every metric by key. It is NaN if it is undefined, or if the run has no data for it."""
     groups = collect_facts(_measurements(result))
     groups += [group for function in ANALYSIS_FACTS for group in function(result)]
-    unknown = ("hops_mean", "path_stretch", "recovered_in_time") if result.run.middleware else ()
     metrics = dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
-    return metrics | dict.fromkeys(unknown, math.nan)
+    return without_unmeasured(metrics, result.run.measurement, has_nodes=not result.run.middleware)
 
 
 def _measurements(result: RunResult) -> Measurements:
@@ -158,11 +158,10 @@ def _network(measured: Measurements) -> Iterator[object]:
         brokers = running[~running["node"].isin(measured.clients)]
         yield modes.mode_facts(records, brokers, config.window)
     if measured.node.get("tree") != "colored":  # which records no repairs
-        repairs = tree.repairs(records, config.window)
         links = tree.link_changes(records, config.window)
         seeking = tree.seeking_times(records, config.window)
-        yield facts.Repairs(len(tree.completed_repairs(records["repair_ended"], config.window)))
-        yield facts.Tree(tree.count_joins(repairs, "merge"), links.elections, links.gained, seeking)
+        yield facts.Repairs(len(tree.joins(records, "repair", config.window)))
+        yield facts.Tree(len(tree.joins(records, "merge", config.window)), links.elections, links.gained, seeking)
 
 
 def _records(measured: Measurements) -> Iterator[object]:

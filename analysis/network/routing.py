@@ -136,7 +136,9 @@ class Routing:
         links = [] if self.floods else list(self.links)
         behind = self._behind(links, advertised=False) | self._behind(links, advertised=True)
         expected = {hop: ExpectedRoutes(probes, probes) for hop, probes in behind.items()}
-        for link, i, j in links if self._advertised else ():
+        if not self._advertised:
+            return expected
+        for link, i, j in links:
             for near, far in ((i, j), (j, i)):
                 wanted = behind.get(TableHop(near, link), 0)
                 offered = behind.get(TableHop(far, link, advertised=True), 0)

@@ -66,20 +66,15 @@ def repairs(tables: Tables, window: Window) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["cause", "outcome", "count", "median", "p95", "max"])
 
 
-def count_joins(repairs: pd.DataFrame, cause: str) -> int:
-    """Return how many of the `repairs` with this cause ("repair" or "merge") ended by joining a tree."""
-    return int(repairs.loc[(repairs["cause"] == cause) & (repairs["outcome"] == "joined"), "count"].sum())
-
-
-def completed_repairs(ended: pd.DataFrame, window: Window) -> pd.DataFrame:
-    """Return the records `repair_ended` of the repairs that began in the window, and ended by joining a tree."""
-    ended = _begun_within(ended, window)
-    return ended[(ended["cause"] == "repair") & (ended["outcome"] == "joined")]
+def joins(tables: Tables, cause: str, window: Window) -> pd.DataFrame:
+    """Return the records `repair_ended` of the window's searches that joined a tree, for a "repair" or a "merge"."""
+    ended = _begun_within(tables["repair_ended"], window)
+    return ended[(ended["cause"] == cause) & (ended["outcome"] == "joined")]
 
 
 def seeking_times(tables: Tables, window: Window) -> np.ndarray:
     """Return the percentiles 0 to 100 of the time (s) from noticing a lost link until joining; empty if none."""
-    times = percentiles(completed_repairs(tables["repair_ended"], window)["seconds"].to_numpy(float))
+    times = percentiles(joins(tables, "repair", window)["seconds"].to_numpy(float))
     return np.array([]) if times is None else times
 
 

@@ -23,6 +23,7 @@ from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, flows, overhead, returns
 from roamcast.analysis.metrics.collect import Measurements, collect_facts
+from roamcast.analysis.metrics.unmeasured import without_unmeasured
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals
@@ -178,4 +179,5 @@ class MetricsCollector:
         found = find_interruptions(waits.pairs, self._intervals.contacts, scenario.workload.roam)
         interrupted = interruption_facts(interruption_table(found, True), waits.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree
-        return compute_metrics(*collect_facts(measured), parts, interrupted, self._roaming_facts(), unknown=unknown)
+        metrics = compute_metrics(*collect_facts(measured), parts, interrupted, self._roaming_facts(), unknown=unknown)
+        return without_unmeasured(metrics, self._config, has_nodes=True)

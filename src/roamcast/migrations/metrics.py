@@ -49,7 +49,7 @@ REDEFINITIONS = (
         ),
     ),
     # Broken routes are disruptions, a dead relay has its own reason, and a roaming client's link is a hop.
-    Redefinition(22, ("lost_*", "disruptions", "disruption_worst", "hops_mean", "path_stretch")),
+    Redefinition(22, ("lost_*", "disruptions", "disruption_worst", "reconciliation_*", "hops_mean", "path_stretch")),
 )
 RETIRED = {
     "dual_share": RetiredMetric(

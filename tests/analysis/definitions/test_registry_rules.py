@@ -18,7 +18,8 @@ DISRUPTIONS = frame(
     (7.0, 13.0, 20.0, 22.0, 25.0, 4, 300),
     (2.0, 28.0, 30.0, 39.0, 60.0, 6, 500),
     (3.0, 40.0, NAN, NAN, NAN, 8, 700),
-)
+    (1.0, 50.0, NAN, NAN, NAN, NAN, NAN),
+).assign(without_tree=[False] * 4 + [True])
 ATTACHMENTS = frame(
     "moved detached_seconds admission_delay timed_out first fetched duplicates",
     (False, 20.0, 50.0, True, 90.0, 70, 80),
@@ -52,7 +53,7 @@ CASES = [
     ),
     (
         facts.Disruptions(DISRUPTIONS, deliveries=10),
-        "disruptions=4 disruption_worst=7 reconciled_median=2 cleaned_median=5 reconciliation_messages=5 "
+        "disruptions=5 disruption_worst=7 reconciled_median=2 cleaned_median=5 reconciliation_messages=5 "
         "reconciliation_bytes=400 messages_reconcile=2 bytes_reconcile=160",
     ),
     (facts.Safety(twice=1, unpublished=2, unsubscribed=3), "twice=1 unpublished=2 unsubscribed=3"),
@@ -133,7 +134,7 @@ def test_each_family_has_its_own_cost_per_delivery():
 
 
 def test_the_traffic_of_disruptions_is_unknown_if_one_lacks_it():
-    rows = DISRUPTIONS.assign(reconciliation_bytes=[100, NAN, 500, 700])
+    rows = DISRUPTIONS.assign(reconciliation_bytes=[100, NAN, 500, 700, NAN])
     assert math.isnan(registry.compute_metrics(facts.Disruptions(rows, 10))["reconciliation_bytes"])
 
 

@@ -58,6 +58,7 @@ class Oracle:
     def __init__(self, result) -> None:
         self.run = result.run
         self.clients = set(self.run.roaming)
+        self.parents = sorted(rows(result, "tree_state", "t node parent"), key=lambda row: row[0])
         self.episodes, self.spans, self.gaps, self.links = [], [], [], []
         uptime = rows(result, "uptime", "node up down")
         starts = {host: min(up for node, up, _ in uptime if node == host) for host, _, _ in uptime}
@@ -121,7 +122,9 @@ class Oracle:
         if link in self.links:
             self.links.remove(link)
             if self.part(link[1]) != self.part(link[2]):
-                smaller, larger = sorted(link[1:3], key=self.size)
+                named = [one[1] for one in self.parents if one[0] <= t and set(one[1:]) == set(link[1:3])]
+                child = named[-1:] if link[0] == "link" else []
+                smaller, larger = sorted(link[1:3], key=lambda end: (self.size(end), end not in child))
                 self.inherit(self.part(smaller), larger)
                 own = smaller if link[0] == "client" else None
                 self.gaps.append(Gap(self.begin(link[0], t, smaller), (smaller, larger), own))

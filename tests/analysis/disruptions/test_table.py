@@ -77,6 +77,16 @@ def test_a_fallen_host_has_one_row_from_its_crash_over_the_bypass_to_its_return(
     assert (numbers["outage_departures"], numbers["outage_median"]) == (1, 2.5)
 
 
+@pytest.mark.parametrize(("child", "cut_off"), [(1, [0, 1]), (2, [2, 3])])
+def test_of_two_equal_halves_that_without_the_root_is_cut_off(tmp_path, child, cut_off):
+    log = network(4, (0, 1, 0.0), (1, 2, 0.0, 20.0), (2, 3, 0.0))
+    for i in range(3):
+        log.link(i, i + 1, 1.0)
+    log.add(3 - child, 1.0, "tree_state", leader=0, depth=1, parent=child, repairing=False)
+    log.add(child, 2.0, "tree_state", leader=0, depth=2, parent=3 - child, repairing=False)
+    assert analysed(log, tmp_path, "host cut_off")[0] == [(child, cut_off)]
+
+
 def test_all_hosts_may_be_down_at_once(tmp_path):
     log = network(2, (0, 1, 0.0))
     log.link(0, 1, 1.0)

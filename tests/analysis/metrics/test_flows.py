@@ -6,6 +6,7 @@ import pytest
 from roamcast.analysis.metrics.flows import by_flow, flow_facts
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
+from tests.analysis.support.streams import stream
 
 
 def test_the_end_to_end_metrics_by_hand(tmp_path):
@@ -49,3 +50,10 @@ def test_two_clients_of_one_host_are_separate_flows():
         for published, latency in [(1.0, 0.5), (2.0, 1.5)]
     ]
     assert flow_facts(pa.Table.from_pylist(rows), (0.0, 10.0), 0.0).jitter == 1.0
+
+
+def test_the_links_of_roaming_clients_are_hops(tmp_path):
+    log = stream({}, [(0, 1, 0.0), (1, 3, 0.0), (2, 3, 0.0)], hosts=4)  # The nodes count the one link from 1 to 3.
+    log.scenario["workload"] = {"roam": [0, 2]}
+    numbers = analyse_run(log.write(tmp_path / "run")).numbers
+    assert (numbers["hops_mean"], numbers["path_stretch"]) == (3, 1)

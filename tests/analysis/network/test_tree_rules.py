@@ -43,7 +43,7 @@ def test_a_repair_counts_by_its_start_and_also_if_it_never_ends():
         ["repair", "elected", 1, 3.0, 3.0],
         ["repair", "open", 1, 0, 0],
     ]
-    assert [tree.count_joins(repairs, cause) for cause in ("repair", "merge")] == [3, 1]
+    assert [len(tree.joins(TABLES, cause, WINDOW)) for cause in ("repair", "merge")] == [3, 1]
 
 
 def test_only_a_repair_that_joined_a_tree_has_a_seeking_time():

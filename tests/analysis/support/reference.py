@@ -7,7 +7,7 @@ The metrics of overhead, the tree and roaming were recomputed for the window, an
 So were the losses of `field` in the last seconds before a crash, which are unknown.
 So were the reasons of losses at hosts that were down or had just restarted, the hops of roaming clients, and the
 metrics that follow from `disruptions`.
-The records lack the airtime of ACKs.
+Metrics that a run cannot measure have since become NaN. The records lack the airtime of ACKs.
 """
 
 import json
