@@ -125,7 +125,7 @@ def test_a_split_tree_is_under_repair_or_separate():
 
 def test_a_recorded_drop_is_the_cause_unless_the_next_host_was_down_or_out_of_range():
     assert "while it carried the event (1, 2)" in cause(**dropped("link_lost"), radio=radio(b_until=11))
-    assert "node_down" in cause(**dropped("link_lost"), up={2: [(11.5, END)]})
+    assert "node_down" in cause(**dropped("link_lost"), up={2: [(0, 10.5), (11.5, END)]})
     assert "overflow" in cause(**dropped("overflow"), up=stops(2, 11))
     assert "overloaded" in cause(**dropped("congestion"))
     assert "radio was gone" in cause(**dropped("congestion"), radio=radio(b_until=11))
