@@ -11,7 +11,8 @@ from roamcast.analysis.metrics.flows import by_flow
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import flow_table, html
 from roamcast.analysis.report.churn import Churn, find_churn
-from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, trace_events
+from roamcast.analysis.report.event_traces import SUBSCRIBER_DOWN, ticks, trace_events
+from roamcast.analysis.report.text import format_seconds
 from tests.analysis.support.memory_tables import frame
 from tests.analysis.support.pages import cells, drawn
 from tests.analysis.support.simulated import crashes, link_break, simulate
@@ -119,3 +120,14 @@ def test_hosts_rank_by_their_losses_and_then_by_their_time_down_and_unaffected_o
         (2, 2, 7, 0),
         (1, 0, 2, 0),
     ]
+
+
+def test_a_loss_after_a_restart_names_the_hosts_disruption_and_the_part_return(tmp_path):
+    faults = [{"at": 8, "action": "crash", "host": 2}, {"at": 10, "action": "start", "host": 2}]
+    run = {"duration": 16, "warm_up": 7, "grace": 1, "deadline": 1}
+    node = {"strategy": "subscription", "backfill_window": 0}
+    result = analyse_run(simulate(tmp_path, node, publish={"every": 0.05}, run=run, faults=faults))
+    [crash] = result.disruptions.query("kind == 'host'").itertuples()
+    losses = [loss for loss in trace_events(result)[0]["losses"] if loss["t"] >= ticks(crash.restarted)]
+    assert {(loss["disruption"], loss["part"]) for loss in losses} == {(crash.id, "return")}
+    assert f"return {format_seconds(crash.return_seconds)}" in html.render(result)

@@ -8,6 +8,7 @@ from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.text import format_seconds
 from roamcast.cli.commands import explain
 from tests.analysis.support.simulated import crashes, detour, handoff, hidden_terminals, link_break, simulate
+from tests.analysis.support.streams import stream
 from tests.support.command import here
 
 COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2; budget: radio"
@@ -171,3 +172,13 @@ def test_the_overview_lists_only_the_costliest_disruptions(repaired, monkeypatch
         "Disruptions (2, the costliest first; 1 of them):",
         "  disruption-1",
     ]
+
+
+def test_a_middleware_has_an_interruption_and_names_the_parts_that_it_does_not_show(tmp_path):
+    log = stream({12: None, 13: None})
+    log.scenario["middleware"] = {"system": "mqtt"}
+    analyse_run(log.write(tmp_path / "run"), report=True)
+    overview = here("explain", "run", cwd=tmp_path).stdout
+    assert re.search(r"(?s)Interruptions \(1, .*\n  unknown +2 ", overview)
+    for text in (overview, (tmp_path / "run/report.html").read_text()):
+        assert "This run does not show the parts detection, search, return, routes" in text

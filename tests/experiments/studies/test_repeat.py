@@ -89,6 +89,7 @@ def test_the_report_and_the_command_lead_to_the_worst_disruption(folder):
     rows = roamcast.load(folder / STUDY).to_pandas("disruptions").set_index(["run_id", "id"])
     commands = re.findall(r">roamcast (explain studies/small .*?)</code>", (folder / STUDY / "report.html").read_text())
     words = [shlex.split(html.unescape(command)) for command in commands]
-    assert [rows["lost_pairs"][run, name] for *_, name, _, run in words] == list(rows["lost_pairs"].nlargest(10))
+    listed = rows.loc[[(run, name) for *_, name, _, run in words]]
+    assert list(listed["avoidable_pairs"]) == list(rows["avoidable_pairs"].nlargest(10))
     assert here("explain", STUDY, cwd=folder).stdout.endswith(f"roamcast {commands[0]}\n")
-    assert f"pairs        {rows['lost_pairs'].max()} lost" in here(*words[0], cwd=folder).stdout
+    assert f"pairs        {listed['lost_pairs'].iloc[0]} lost" in here(*words[0], cwd=folder).stdout
