@@ -325,7 +325,7 @@ def _is_shown(metric: Metric, value: Estimate) -> bool:
 def format_seconds(x: float) -> str:
     """Return a time with three significant digits, in ms or s."""
     factor, unit = _time_unit(x)
-    return f"{x * factor:,.{_decimals(x * factor)}f}{unit}"
+    return f"{x * factor:z,.{_decimals(x * factor)}f}{unit}"
 
 
 def _time_unit(x: float) -> tuple[float, str]:

@@ -107,6 +107,10 @@ def test_the_facts_are_those_of_the_row_with_times_since_the_break():
     ]
 
 
+def test_a_phase_that_was_rounded_to_minus_zero_has_no_sign():
+    assert sequence_text.phases(ROW | {"detection_seconds": 0.5, "search_seconds": -0.0}).endswith("search 0 ms")
+
+
 def test_a_fallen_host_is_down_and_the_protocol_has_the_time_to_bypass_it_and_to_serve_it_again():
     times = {"no_path_seconds": 4.0, "protocol_seconds": 3.0, "bypass_seconds": 2.0, "bypassed": 10.0}
     row = ROW | times | {"kind": "host", "cause": "crash", "outcome": "open"}
