@@ -30,6 +30,7 @@ from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
+from roamcast.node.client.blocking import Client
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
 from roamcast.node.parts import Part
 from roamcast.node.schema import config, record_values
@@ -76,6 +77,8 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
 }
 # Base classes that have no entry of their own on the page.
 INHERITED = {"Client": [BaseClient], "BaseStrategy": [Part], "MeshStrategy": [MeshForwarding]}
+# The section of RoamingClient names these inherited methods without repeating their descriptions.
+ROAMING_METHODS = ("subscribe", "unsubscribe", "publish", "set_position", "receive", "confirm", "lag")
 # Users get instances of these classes from Roamcast.
 NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 NOT_CONSTRUCTED |= {"Search", "RouteRequest", "Move"}
@@ -284,8 +287,17 @@ def _class(target: type, definition: ast.ClassDef) -> Iterator[str]:
         fields = (lines[node.lineno - 1].strip() for node in body if isinstance(node, ast.AnnAssign))
         yield "\n".join(["```python", *fields, "```"])
     public = (node for node in methods.values() if not node.name.startswith("_") and ast.get_docstring(node))
-    if items := [_member(node) for node in public]:
+    items = [_member(node) for node in public]
+    if name == "RoamingClient":
+        items = [*_roaming_methods(), *items]
+    if items:
         yield from ("Methods and properties:", "\n".join(items))
+
+
+def _roaming_methods() -> Iterator[str]:
+    for node in (*_definition(Client).body, *_definition(BaseClient).body):
+        if isinstance(node, ast.FunctionDef) and node.name in ROAMING_METHODS:
+            yield f"- `{node.name}{_parameters(node)}{_returns(node)}`: As for `Client`."
 
 
 def _member(method: ast.FunctionDef | ast.AsyncFunctionDef) -> str:
