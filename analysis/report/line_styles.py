@@ -39,7 +39,7 @@ PROTOCOLS = {
     "structureless": LineStyle("#56b4e9", "P", DASHES[7]),
     "semi_probabilistic": LineStyle("#65a30d", "X", DASHES[4]),
     "aodv": LineStyle("#e11d48", "d", DASHES[3]),
-    "olsr": LineStyle("#a16207", "p", DASHES[1]),
+    "olsr": LineStyle("#a16207", "p", DASHES[2]),
     "odmrp": LineStyle("#0f766e", "h", DASHES[6]),
 }
 # For the other protocols, and for further variants of one.
