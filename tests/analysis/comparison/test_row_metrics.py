@@ -91,8 +91,13 @@ def test_a_distribution_is_the_mean_of_those_of_the_runs(results, table, column)
 
 
 def test_phases_are_stacked_in_their_order(results):
-    frame = rows(results, "handoffs")
-    phases = ["noticed - lost", "attached - noticed", "served - attached"]
+    episodes = results.to_pandas("disruptions", ["run_id", "id", "search_seconds", "no_path_seconds"])
+    frame = rows(results, "handoffs").merge(episodes.rename(columns={"id": "disruption"}), how="left")
+    waited = frame.eval("attached - noticed > search_seconds + 0.01")
+    assert waited.any()
+    assert (frame["no_path_seconds"][waited] > 0).all()
+    frame["rejoining"] = frame.eval("attached - noticed").clip(upper=frame["search_seconds"])
+    phases = ["noticed - lost", "rejoining", "served - attached"]
     expected = [by_run(frame, frame.eval(phase), "median")["informed"].mean() for phase in phases]
     [axes] = results.plot(phases="handoffs:median").axes
     bars = [bar for bar in axes.patches if bar.get_center()[1] == pytest.approx(1)]
