@@ -182,7 +182,7 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     served = max([end, *(stop for _, stop in spans)])
     columns["seconds"] = round(served - broke, 6)
     with_path = covered(spans, broke, served)
-    columns["no_path_seconds"] = round(served - broke - with_path, 6)
+    columns["no_path_seconds"] = _rest(served - broke, with_path)
     if waits or with_path or not is_without_tree:
         columns["protocol_seconds"] = with_path
 
@@ -193,7 +193,7 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
         detection = before_restart if math.isnan(noticed) else covered(spans, broke, min(noticed, restarted))
         columns |= {"detection_seconds": detection, "search_seconds": round(before_restart - detection, 6)}
     if episode.kind == "host":
-        columns["down_seconds"] = round(restarted - broke - before_restart, 6)
+        columns["down_seconds"] = _rest(restarted - broke, before_restart)
         if relayed or not is_without_tree:
             columns["bypass_seconds"] = before_restart
         if not math.isnan(episode.restarted) and (afterwards or not is_without_tree):
@@ -202,6 +202,10 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     if outage and row["outcome"] not in ("contact", "exchange"):
         columns["outage_seconds"] = outage
     return columns
+
+
+def _rest(whole: float, part: float) -> float:
+    return round(round(whole, 6) - part, 6)  # Without the inner rounding, nothing would often be -0.0.
 
 
 def _splits_of_tree(gaps: Sequence[Gap]) -> list[Gap]:

@@ -24,7 +24,9 @@ def by_type(sums: WindowSums, misrouted: int) -> pd.DataFrame:
     `cost` is from `normalized`, given the number of `misrouted` event messages.
     """
     sent = _rounded(sums.sent, "type", {"messages": "int64", "bytes": "int64", "filters": "float64"})
-    families = all_families() | message_families()
+    families = message_families()
+    if not all(schema_type(name) in families for name in sent["type"]):  # The schemas of all releases are slow to read.
+        families = all_families() | families
     sent["family"] = [purpose_family(name) or families.get(schema_type(name), "other") for name in sent["type"]]
     sent["cost"] = normalized(sent, misrouted)
     return sent.sort_values(["bytes", "type"], ascending=[False, True], ignore_index=True)

@@ -3,9 +3,28 @@
 A gap is an edge between two hosts here, and every question about connectivity is answered by a new search.
 """
 
+import random
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import groupby
+
+NODES = ({"strategy": "subscription"}, {"strategy": "flood"}, {}, {"preset": "published"})
+
+
+def random_scenario(seed: int) -> dict:
+    """Return a small and sparse network of fast hosts, some of which roam or crash."""
+    rng = random.Random(seed)
+    hosts = rng.randint(7, 11)
+    side = rng.uniform(300, 450)
+    return {
+        "run": {"seed": seed, "duration": 40, "warm_up": 5, "deadline": 4, "grace": 2},
+        "hosts": {"count": hosts},
+        "mobility": {"model": "random_waypoint", "area": [side, side], "speed": rng.uniform(4, 16), "pause": 0},
+        "radio": {"range": 150},
+        "node": dict(NODES[seed % len(NODES)]),
+        "workload": {"kinds": 3, "subscriptions": 1, "publish_interval": 2, "roam": list(range(rng.randint(1, 2)))},
+        "churn": {"uptime": rng.uniform(15, 60), "downtime": rng.uniform(2, 10)},
+    }
 
 
 def rows(result, table: str, columns: str) -> list[tuple]:

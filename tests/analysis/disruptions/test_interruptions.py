@@ -10,8 +10,7 @@ from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner
-from tests.analysis.disruptions.oracle import reach, rows
-from tests.analysis.disruptions.test_replay import random_scenario
+from tests.analysis.disruptions.oracle import random_scenario, reach, rows
 from tests.analysis.support.rundirs import Log
 from tests.analysis.support.streams import stream
 
