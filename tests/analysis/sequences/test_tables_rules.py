@@ -26,7 +26,9 @@ def test_each_step_has_its_own_columns_and_a_shared_message_goes_to_the_latest_c
         merge: Activity([], [sent(9.0, 4, 3, "SUB")._replace(size=3000)]),
         REPAIR._replace(number=2, lost=None): Activity([], []),
     }
-    moves = frame("device at broker speed first timed_out fetched duplicates", (5, 8.75, 2, 1.5, 0.5, True, 7, 3))
+    moves = frame(
+        "device at broker speed first timed_out fetched duplicates", (5, 8.75, 2, 1.5, 0.5, True, 7, 3)
+    ).assign(ping_pong=False)
     watches = {NEW_LINK: SimpleNamespace(reconciled=9.5, cleaned=11.0)}
     disruptions = write_tables(history, activities, frame("id", ("a",), ("b",)), watches, moves)
 
