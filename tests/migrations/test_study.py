@@ -28,6 +28,12 @@ from tests.support.stored import archives, name_of, tiered, unpack, version_of
 ARCHIVES = archives("study")
 EARLIER = [archive for archive in ARCHIVES if version_of(archive) < TABLES.version]
 WITH_TABLES = [archive for archive in EARLIER if version_of(archive)]
+# From version 22 on, an archive has only a study without records, and `disruptions` have replaced `outages`.
+WITH_RECORDS = [archive for archive in WITH_TABLES if version_of(archive) < 22]
+
+
+def table_of_breaks(archive):
+    return "outages" if archive in WITH_RECORDS else "disruptions"
 
 
 def content(folder):
@@ -72,11 +78,21 @@ def test_every_stored_number_is_unchanged(archive, stored):
 
 
 @pytest.mark.parametrize("archive", tiered(WITH_TABLES), ids=name_of)
-@pytest.mark.parametrize("path", ["study", "study/tables", "kept", "warehouse"])
+@pytest.mark.parametrize("path", ["study", "study/tables"])
 def test_every_stored_row_and_column_is_there(archive, stored, path):
+    assert_whole(archive, stored, path)
+
+
+@pytest.mark.parametrize("archive", tiered(WITH_RECORDS), ids=name_of)
+@pytest.mark.parametrize("path", ["kept", "warehouse"])
+def test_every_stored_record_is_there(archive, stored, path):
+    assert_whole(archive, stored, path)
+
+
+def assert_whole(archive, stored, path):
     results = roamcast.load(stored / path)
     tables = stored_tables(stored / path if "tables" in path or path == "warehouse" else stored / path / "tables")
-    assert {"outcomes", "outages"} <= tables.keys()
+    assert {"outcomes", table_of_breaks(archive)} <= tables.keys()
     assert set(tables) - {path.name for path in stored.glob("*/**/records/*")} <= set(table_names(version_of(archive)))
     for name, rows in tables.items():
         loaded = results.to_pandas(name)
@@ -108,7 +124,7 @@ def test_explain_repeats_a_run_and_warns_of_the_new_code(archive, stored, tmp_pa
     assert "the code has changed since the sweep, so this run differs" in done.stderr
 
 
-@pytest.mark.parametrize("archive", WITH_TABLES, ids=name_of)
+@pytest.mark.parametrize("archive", WITH_RECORDS, ids=name_of)
 @pytest.mark.extended
 def test_explain_finds_the_disruptions_in_kept_records(archive, stored, tmp_path, spark):
     done = here("explain", stored / "kept", "disruptions", cwd=tmp_path)
@@ -125,7 +141,7 @@ def test_the_commands_compare_plot_and_serve_it(archive, stored, tmp_path):
     for words in (["plot", "--out", "figure.svg"], ["analyse", "--full", "--out", "means.csv"]):
         done = here(words[0], stored / "study", *words[1:], cwd=tmp_path)
         assert done.returncode == 0, done.stderr
-    names = ["kept", "study", "warehouse"] if version_of(archive) else ["study"]
+    names = ["kept", "study", "warehouse"] if archive in WITH_RECORDS else ["study"]
     assert find_studies(stored) == names
     assert [run.ratio for run in list_runs(stored)] == [
         run.metrics["ratio"] for run in roamcast.load(stored / names[0]).runs if run.path
@@ -147,10 +163,12 @@ def test_queries_find_the_stored_ratios_beside_new_runs(archive, stored, fresh, 
         pairs = "SELECT run_id, avg(int(in_time)) FROM outcomes WHERE in_window AND NOT local GROUP BY ALL"
         assert dict(results.sql(pairs).collect()) == ratios
         assert len(results.chart(over="time").points)
+        table = table_of_breaks(archive)
+        [[breaks]] = results.sql(f"SELECT count(*) FROM {table} WHERE in_window IS NOT NULL").collect()
+        assert breaks >= len(pd.read_parquet(stored / "study/tables" / table)) > 0
+    if archive in WITH_RECORDS:
         kept = roamcast.load(stored / "kept")
         assert kept.sql("SELECT ratio FROM delivery_ratio").first().ratio == kept.runs[0].metrics["ratio"]
-        [[outages]] = results.sql("SELECT count(*) FROM outages WHERE in_window IS NOT NULL").collect()
-        assert outages >= len(pd.read_parquet(stored / "study/tables/outages")) > 0
 
 
 @pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)
@@ -158,7 +176,7 @@ def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive
     refusal = f"has version {version_of(archive)} of the format .* writes version {TABLES.version}"
     with pytest.raises(roamcast.AnalysisError, match=f"{refusal}.* another `out=`, and then give both"):
         sweep_in_turn(stored / "study.toml", stored / "study")
-    if version_of(archive):
+    if archive in WITH_RECORDS:
         with pytest.raises(roamcast.AnalysisError, match=f"{refusal}.* give a new warehouse"):
             roamcast.analyse(fresh, stored / "warehouse")
     both = roamcast.load([stored / "study", fresh])
@@ -176,13 +194,14 @@ def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive
     for name, rows in stored_tables(stored / "study/tables").items():
         own = collected[name][collected[name]["run_id"].isin([run.run_id for run in old.runs])]
         assert (len(own), set(rows) - set(own)) == (len(rows), set()), name
-    earlier = metrics.key_of_definition("bytes_reconcile", version_of(archive))
+    redefined = "bytes_reconcile" if version_of(archive) < 22 else "hops_mean"
+    earlier = metrics.key_of_definition(redefined, version_of(archive))
     for runs in (pd.read_parquet(tmp_path / "all/runs"), roamcast.load([stored / "study", fresh]).to_pandas("runs")):
         runs = runs.set_index("run_id")
         assert runs["ratio"].to_dict() == {run.run_id: run.metrics["ratio"] for run in old.runs + new.runs}
-        for key, results in ((earlier, old), ("bytes_reconcile", new)):
-            assert runs[key].dropna().to_dict() == {run.run_id: run.metrics["bytes_reconcile"] for run in results.runs}
-    sides = old.where(range=100).compare(new.where(range=100), metrics=["ratio", "bytes_reconcile"])
+        for key, results in ((earlier, old), (redefined, new)):
+            assert runs[key].dropna().to_dict() == {run.run_id: run.metrics[redefined] for run in results.runs}
+    sides = old.where(range=100).compare(new.where(range=100), metrics=["ratio", redefined])
     assert "the earlier ones are kept apart" in str(sides)
     assert "node.handoff" not in str(sides)  # a setting that earlier releases lacked
     assert roamcast.load(tmp_path / "all").where(study=roamcast.load(tmp_path / "all").runs[0].study).chart("ratio")
@@ -243,7 +262,7 @@ def test_a_table_of_runs_tells_its_version_without_its_study(archive, tmp_path):
 
 @pytest.mark.extended
 def test_reading_a_kept_run_loses_neither_its_report_nor_the_tables_of_its_study(tmp_path, spark):
-    study = unpack(EARLIER[-1], tmp_path) / "kept"
+    study = unpack(WITH_RECORDS[-1], tmp_path) / "kept"
     [run] = study.glob("runs/*")
     tables = content(study / "tables")
     [loaded] = roamcast.load(run, spark=spark).runs
