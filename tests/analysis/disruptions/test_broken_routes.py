@@ -104,3 +104,17 @@ def test_an_interruption_is_the_silence_after_a_relays_crash(tmp_path, strategy)
     result = analyse_run(runner.run(topologies.build(scenario), tmp_path / "run"))
     silence = result.tables.read("outcomes").to_pandas()["delivered"].sort_values().diff().max()
     assert result.numbers["interruption_worst"] == pytest.approx(silence, abs=0.1)
+
+
+@pytest.mark.parametrize(("left_tree", "reason"), [(13.5, "radio"), (14.5, "separate_trees")])
+def test_a_returned_host_that_is_still_on_its_own_tree_does_not_blame_the_radio(tmp_path, left_tree, reason):
+    log = stream(dict.fromkeys((12, 13, 14)))
+    log.scenario["node"] = {"strategy": "adaptive"}
+    for host, t in ((0, 2.0), (1, 2.0), (2, 2.0), (2, left_tree)):
+        log.add(host, t, "mode_changed", mode="broadcast", cause="breaks", neighbor=None)
+    log.add(-1, 11.5, "host_down", host=2, cause="crash")
+    log.up(2, t=13.25, epoch=2)
+    log.subscribe(2, 13.25, "app", [], "all")
+    log.add(0, 14.0, "event_sent", event=event_at(14), recipient=None, published=14.0)
+    _, result = analysed(log, tmp_path)
+    assert (14, reason, "return", "disruption-1") in rows(result, "outcomes", "published reason part disruption")
