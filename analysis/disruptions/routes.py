@@ -27,7 +27,7 @@ _DOWN, _LINK, _ROUTES, _WATCH = range(4)  # the order within one instant
 class _Change(NamedTuple):
     t: float  # s
     step: int
-    apply: Callable[[], None]
+    apply: Callable[[], object]
 
 
 @dataclass(eq=False)

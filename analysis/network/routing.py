@@ -152,8 +152,8 @@ class Routing:
             if hop.advertised == advertised:
                 tables.edit_client(hop.node, hop.client, [hash_], [])
         behind = {TableHop(node, None, client, advertised): probes for (node, client), probes in tables.routed.items()}
-        for link in links:
-            tables.toggle_link(*link)
+        for link, i, j in links:
+            tables.toggle_link(link, i, j)
         for link, i, j in links:
             for near in (i, j):
                 behind[TableHop(near, link, None, advertised)] = tables.correct_entries(near).get((near, link), 0)
