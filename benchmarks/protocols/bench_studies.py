@@ -76,7 +76,7 @@ def _scaled(key: str, value: float, sign: str = "") -> str:
 
 
 STUDIES = {
-    "contributions": ("Change in delivery, delay and airtime without each mechanism", effects),
+    "contributions": ("Change in delivery, interruptions and airtime without each mechanism", effects),
     "filters": ("Normalized cost, bytes and airtime against the number of filters", savings),
     "pause-time": ("Delivery ratio, delay and airtime against pause time", without_pauses),
 }

@@ -48,8 +48,6 @@ def _remedies(node: Mapping[str, Any]) -> Iterator[Variant]:
         yield Variant("quicker beacons", scaled("hello_interval", 0.5), ("detection", "return"))
         yield Variant("neighbors at first beacon", {"hello_up": 1}, ("return",))
         yield Variant("slower beacons", scaled("hello_interval", 2), ("congestion",))
-    if "tables" in config.enabled_features(node):
-        yield Variant("events to every broker", {"strategy": "event"}, ("routes",))
     yield Variant("quicker hellos", scaled("olsr_hello_interval", 0.5), ("detection", "return"))
     yield Variant("link reports", {"olsr_link_reports": True}, ("detection",))
     yield Variant("shorter wait for replies", scaled("request_wait", 0.5), ("search",))
