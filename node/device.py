@@ -11,6 +11,7 @@ from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.roaming.device import BaseDevice
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
+from roamcast.node.layers.carry.evictions import EvictionNotices
 from roamcast.node.layers.durable.participant import DurableParticipant, Message
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
@@ -41,7 +42,7 @@ class Device(BaseDevice):
         self.durable = DurableParticipant(
             self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
         )
-        self.install(self.durable, self.signatures)
+        self.install(EvictionNotices(self.clients), self.durable, self.signatures)
 
     def _send_durable(self, message: Message) -> bool:
         """Return True, because only the broker knows whether it has a route."""

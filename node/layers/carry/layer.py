@@ -1,16 +1,18 @@
 """Joins a carrier to its broker: which events it sees, and which of its events the broker's clients get."""
 
+from collections.abc import Iterable
 from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.broker import BaseBroker
+from roamcast.node.core.roaming.session import Session
 from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.carrier import Carrier, Context
-from roamcast.node.layers.carry.retained import RetainedValues
+from roamcast.node.layers.carry.retained import MAX_EVICTED, RetainedValues
 from roamcast.node.storage import CARRIED, Opened
 from roamcast.node.types import Peer
-from roamcast.node.wire.events import AnyEvent, untagged
+from roamcast.node.wire.events import AnyEvent, id_of, untagged
 from roamcast.node.wire.options import options_of
 
 
@@ -111,6 +113,8 @@ class Carrying(Layer):
                 delivery.deliver(hop, entry.event, entry.published_at)
         for event in retained.evicted(filters):
             self._broker.clients.report_eviction(hop, event)
+        if session := self._broker.sessions.hops.get(hop):
+            self._notify_device(session, retained.evicted(filters))
 
     def _schedule_eviction(self, event: AnyEvent) -> None:
         """Tell the matching durable subscribers of an evicted retained value, once the store has made its room."""
@@ -122,6 +126,20 @@ class Carrying(Layer):
         clients = self._broker.clients
         for client in clients.subscribers(event.attributes, self._env.now()):
             clients.report_eviction(client, untagged(event))
+        for session in self._broker.sessions.links.values():
+            self._notify_device(session, [event])
+
+    def _notify_device(self, session: Session, evicted: Iterable[AnyEvent]) -> None:
+        """Tell a served device of the evicted values that it wants. Each attachment repeats all of them."""
+        if session.link is None or not session.is_served or not self._broker.links.accepts_control(session.link):
+            return
+        wanted = []
+        for event in evicted:
+            for key, subscription in session.filters.items():
+                if subscription.matches(event.attributes):
+                    wanted.append((*id_of(event), key))
+        if wanted:
+            self._broker.links.send([session.link], wire.Evicted(tuple(wanted[-MAX_EVICTED:])))
 
     def session_served(self, hop: str, timed_out: bool) -> None:
         """Send carried events to a device that has just attached. The device drops those that it has seen.
@@ -131,6 +149,7 @@ class Carrying(Layer):
         if self.carrier is None:
             return
         session = self._broker.sessions.hops[hop]
+        self._notify_device(session, self.carrier.retained.evicted(session.filters.values()))
         if session.previous_brokers and not timed_out and self.carrier.is_loaded():
             return
         room = self._broker.config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events
