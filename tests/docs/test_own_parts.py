@@ -23,7 +23,7 @@ CLIENT = """
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 config = NodeConfig(broker_selection="margin", hello_interval=0.1, secret="only for these tests")
-with RoamingClient("radio", id=9, config=config) as client:
+with RoamingClient("radio", id=9, state=False, config=config) as client:
     client.subscribe('kind = "ping"')
     print(client.receive(60).attributes["kind"])
 """

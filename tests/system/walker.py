@@ -14,7 +14,7 @@ from roamcast import RoamingClient
 def main(out: Path) -> None:
     print(time.time(), flush=True)  # into the run's programs/N.log
     host = int(os.environ["ROAMCAST_HOST"])
-    client = RoamingClient(os.environ["ROAMCAST_INTERFACE"], id=host, records=out.with_suffix(".records"))
+    client = RoamingClient(os.environ["ROAMCAST_INTERFACE"], id=host, state=False, records=out.with_suffix(".records"))
     signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=client.close).start())
     client.subscribe('kind = "temp"')
 

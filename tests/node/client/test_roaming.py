@@ -33,7 +33,7 @@ from tests.support.namespace import in_new_namespace
 
 def test_bad_interface_and_missing_id(tmp_path):
     with pytest.raises(ClientError, match="there is no interface nosuch0; there are lo"):
-        RoamingClient("nosuch0", id=70)
+        RoamingClient("nosuch0", id=70, state=False)
     with pytest.raises(ClientError, match="give its id, too"):
         RoamingClient("lo", state=tmp_path / "device.json")
 
@@ -79,13 +79,13 @@ def test_unsent_events_and_failures_are_reported(caplog):
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
         for events in (0, 2):
-            with RoamingClient(addresses.INTERFACE, id=7) as client:
+            with RoamingClient(addresses.INTERFACE, id=7, state=False) as client:
                 for _ in range(events):
                     client.publish({"a": 1})
             client.close()
         assert caplog.messages == ["closed with 2 events that no broker has acknowledged; wait until `unsent` is 0"]
         assert list(client) == []
-        with open(tap), RoamingClient(addresses.INTERFACE, id=7) as client:
+        with open(tap), RoamingClient(addresses.INTERFACE, id=7, state=False) as client:
             client._call(lambda: client._env.call_later(0.1, lambda: 1 / 0))
             list(client)
 
@@ -107,7 +107,7 @@ def test_the_state_file_keeps_the_identity(tmp_path):
 @pytest.mark.parametrize("option", ["state", "records"])
 def test_a_locked_file_is_refused(tmp_path, option):
     with file_lock(tmp_path / "file"), pytest.raises(ClientError, match=f"another running node .* for `{option}=`"):
-        RoamingClient("lo", id=7, **{option: tmp_path / "file"})
+        RoamingClient("lo", id=7, **{"state": False, option: tmp_path / "file"})
     assert list(tmp_path.iterdir()) == []
 
 
@@ -124,7 +124,7 @@ def test_a_signal_interrupts_receive():
         signal.signal(signal.SIGINT, signal.default_int_handler)
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
-        with RoamingClient(addresses.INTERFACE, id=7) as client:
+        with RoamingClient(addresses.INTERFACE, id=7, state=False) as client:
             threading.Thread(target=send_signal).start()
             client.receive()
         os.close(tap)
@@ -137,7 +137,7 @@ def test_host_records_are_written(tmp_path):
     def walk() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
-        with RoamingClient(addresses.INTERFACE, id=7, records=tmp_path / "7.jsonl") as client:
+        with RoamingClient(addresses.INTERFACE, id=7, state=False, records=tmp_path / "7.jsonl") as client:
             client.publish({"a": 1}, bytearray(b"taken"))
             with pytest.raises(ClientError, match="payload: found str"):
                 client.publish({"a": 2}, "refused")
@@ -158,7 +158,7 @@ def test_a_client_loses_as_many_events_of_each_burst_and_a_restarted_one_continu
     def walk() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
-        with RoamingClient(addresses.INTERFACE, id=7) as client:
+        with RoamingClient(addresses.INTERFACE, id=7, state=False) as client:
             client.subscribe("n exists")
             for bursts in (1, 2, 3):
                 for n in range(5):
@@ -183,7 +183,7 @@ def test_a_device_has_the_options_and_areas_of_a_local_client():
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
         square = (0, 10, 20, 30)
-        with RoamingClient(addresses.INTERFACE, id=7) as client:
+        with RoamingClient(addresses.INTERFACE, id=7, state=False) as client:
             client.subscribe("n.m exists", square)
             client.set_position(25, 5)
             client.publish({"n": {"m": 1}})
@@ -203,7 +203,7 @@ def test_a_device_has_the_options_and_areas_of_a_local_client():
 
 def test_events_wait_for_a_busy_program_although_they_exceed_the_queue_of_its_connection():
     events = [wire.Event(4, 5, number, 10.5, 2, {"n": number}, bytes(100_000)) for number in range(50)]
-    with RoamingClient("lo", id=7, port=own_port()) as client:
+    with RoamingClient("lo", id=7, state=False, port=own_port()) as client:
         connection = client._programs.connections[client.name]
         for event in events:
             assert client._call(partial(connection._deliver, event))
@@ -233,11 +233,22 @@ def test_a_restarted_device_keeps_its_filters_and_continues_after_its_confirmed_
         assert [(lag.publisher, lag.events) for lag in client.lag()] == [(7, 0)]
 
 
+def test_a_device_with_an_id_keeps_its_log_by_default(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.node.client.roaming.default_state", lambda node: tmp_path / f"new/{node}.json")
+    checkpoint = Checkpoint()
+    with RoamingClient("lo", id=7, port=own_port(), catch_up=checkpoint) as client:
+        client.subscribe("n > 0")
+        sent = [client.publish({"n": n}) for n in (1, 2)]
+    with RoamingClient("lo", id=7, port=own_port(), catch_up=checkpoint) as client:
+        assert [client.receive(PATIENCE).id for _ in sent] == sent
+    assert (tmp_path / "new/7.json").exists()
+
+
 def test_a_device_without_a_state_reports_each_gap_but_the_loss_of_its_own_log():
     gaps = [Gap(7, None, "7.1.1", "log_lost"), Gap(8, None, "8.1.1", "log_lost"), Gap(7, None, "7.1.2", "expired")]
     event = wire.Event(4, 5, 6, 10.5, 2, {"n": 1}, b"hi")
     reported = []
-    with RoamingClient("lo", id=7, port=own_port(), catch_up=True, on_gap=reported.append) as client:
+    with RoamingClient("lo", id=7, state=False, port=own_port(), catch_up=True, on_gap=reported.append) as client:
         send = client._programs.connections[client.name]._send_update
         for gap in gaps:
             client._call(partial(send, Update(gap.publisher, "cursor", gap=gap)))

@@ -23,7 +23,9 @@ def open_client(namespace: str) -> RoamingClient:
         descriptor = os.open(f"/run/netns/{namespace}", os.O_RDONLY)
         os.setns(descriptor, os.CLONE_NEWNET)
         os.close(descriptor)
-        return RoamingClient("radio", id=70, config=NodeConfig(hello_interval=HELLO_INTERVAL, secret=SECRET))
+        return RoamingClient(
+            "radio", id=70, state=False, config=NodeConfig(hello_interval=HELLO_INTERVAL, secret=SECRET)
+        )
 
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(enter_and_open).result()

@@ -15,7 +15,7 @@ from roamcast import RoamingClient
 from roamcast.emulation.addresses import INTERFACE
 
 for count in (2, 8):
-    with RoamingClient(INTERFACE, id=2, catch_up=sys.argv[0] + ".db") as client:
+    with RoamingClient(INTERFACE, id=2, state=False, catch_up=sys.argv[0] + ".db") as client:
         client.subscribe("n = 1")
         for _ in range(count):
             print(client.receive().id.split(".")[2], flush=True)
