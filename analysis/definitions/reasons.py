@@ -33,7 +33,7 @@ SUBSCRIBER_DOWN = "subscriber_down"
 # The parts of the budget, which are the values of the outcomes' column `part`. disruptions/budget.py assigns them.
 PARTS = {
     "unavoidable": "no radio path led to the subscriber in time",
-    "detection": "a link or a host was gone, and nobody had noticed yet",
+    "detection": "a link or a host was gone, and whoever must repair that had not noticed yet",
     "search": "the loss was noticed, and no new link or route was found yet",
     "return": "a host had been down, and was not yet served again",
     "routes": "the links were there, but the routes over them were missing or wrong",

@@ -96,8 +96,8 @@ def _phases(row: Mapping[str, Any]) -> dict[str, Span]:
     """Return the time (s) of each part in a row of `disruptions`, in their order."""
     joined = _first(row["bypassed"], row["joined"])
     searched = _first(joined, row["restarted"])
-    noticed = -math.inf if row["kind"] == "startup" else _first(row["noticed"], searched)
-    times = pairwise([-math.inf, noticed, searched, joined, math.inf])
+    detected = -math.inf if row["kind"] == "startup" else _first(row["search_began"], searched)
+    times = pairwise([-math.inf, detected, searched, joined, math.inf])
     return dict(zip(("detection", "search", "return", "routes"), times, strict=True))
 
 

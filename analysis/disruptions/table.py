@@ -40,7 +40,8 @@ def build_table(
     """Return the table without its traffic.
 
     The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
-    The column `without_tree` marks the rows whose phases and messages no record shows.
+    The column `without_tree` marks the rows whose phases and messages no record shows, and `search_began` ends the
+    detection.
     """
     avoidable = defaultdict(list)
     for wait in costs.waits.pairs:
@@ -96,7 +97,12 @@ def _reaction_columns(episode: Episode, last: Gap, end: float, reactions: Reacti
     noticed = reactions.noticed(episode, end)
     outcome = reactions.outcome(episode, last, is_noticed=not math.isnan(noticed))
     cause = "exchange" if outcome == "exchange" else episode.cause
-    return {"noticed": noticed, "outcome": outcome, "cause": cause}
+    return {
+        "noticed": noticed,
+        "search_began": reactions.search_began(episode, end),
+        "outcome": outcome,
+        "cause": cause,
+    }
 
 
 def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
@@ -189,8 +195,8 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     restarted = served if math.isnan(episode.restarted) else min(episode.restarted, served)
     before_restart = covered(spans, broke, restarted)
     if not is_without_tree:
-        noticed = broke if episode.kind == "startup" else row["noticed"]
-        detection = before_restart if math.isnan(noticed) else covered(spans, broke, min(noticed, restarted))
+        began = broke if episode.kind == "startup" else row["search_began"]
+        detection = before_restart if math.isnan(began) else covered(spans, broke, min(began, restarted))
         columns |= {"detection_seconds": detection, "search_seconds": round(before_restart - detection, 6)}
     if episode.kind == "host":
         columns["down_seconds"] = _rest(restarted - broke, before_restart)

@@ -31,6 +31,16 @@ def test_a_delay_is_shared_among_the_phases_and_its_pair_goes_to_the_longest(tmp
     assert rows(result, "disruptions", columns)[1] == (1.5, 1.5, 0, 5.22, 14.75)
 
 
+def test_detection_lasts_until_the_orphan_notices_although_its_parent_has_noticed_before(tmp_path):
+    log = repaired({12: 2.75, 13: 1.75, 14: 0.75})
+    log.add(2, 14.25, "repair_started", reconfiguration_id="0-2.00000001", cause="repair")
+    budget, result = budget_of(log, tmp_path)
+    assert {part: numbers.expected[2] for part, numbers in budget.items()} == pytest.approx(
+        {"detection": 3.75, "search": 0.75, "routes": 0.75}, abs=0.05
+    )
+    assert rows(result, "disruptions", "noticed detection_seconds search_seconds")[1] == (13, 2.75, 0.25)
+
+
 def test_a_loss_goes_to_the_step_that_its_reason_names(tmp_path):
     log = repaired({12: None, 14: None, 18: 0.5})
     log.add(0, 13.0, "event_dropped", event=event_at(12), link="0-2.00000001", reason="link_lost")

@@ -17,6 +17,7 @@ from tests.analysis.support.memory_tables import MemoryTables, frame
 def reactions(hands_off=True):
     records = {
         "link_lost": frame("t link reason", (14, "A", "silent"), (13, "A", "silent"), (11, "B", "exchanged")),
+        "repair_started": frame("t reconfiguration_id", (14, "A")),
         "repair_ended": frame(
             "t reconfiguration_id outcome", (15, "E", "elected"), (15, "A", "joined"), (25, "A", "elected")
         ),
