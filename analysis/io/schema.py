@@ -299,7 +299,7 @@ TABLES = {
             Column("seconds", "double", "s", "from `broke` until [its end](../concepts/disruptions.md#the-phases)"),
             Column("no_path_seconds", "double", "s", "the part without any radio path; null if the links are unknown"),
             Column("protocol_seconds", "double", "s", "the rest; null without a tree if no pair shows it"),
-            Column("detection_seconds", "double", "s", "the part of that until `noticed`; null without a tree"),
+            Column("detection_seconds", "double", "s", "its part until the search began; null without a tree"),
             Column("search_seconds", "double", "s", "its part from then until `joined` or `restarted`; null likewise"),
             Column("bypass_seconds", "double", "s", "for a fallen host, the protocol's time until `restarted`"),
             Column("down_seconds", "double", "s", "the rest of its downtime"),
@@ -375,7 +375,7 @@ TABLES = {
         "one row per phase that a [part](parts.md#phases-and-records) has begun and ended",
         (
             Column("node", "int64", "", "the host of the part"),
-            Column("part", "string", "", "its kind: `routing`, `reconcile`, `repair` or `handoff`"),
+            Column("part", "string", "", "its kind: `routing`, `reconcile`, `repair`, `handoff` or `recovery`"),
             Column("name", "string", "", "the phase"),
             Column("device", "int64", "", "the roaming client that a broker's phase is about, or null"),
             Column("outcome", "string", "", "as the part has given it, or null"),

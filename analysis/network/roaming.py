@@ -151,6 +151,7 @@ def moves(
 
     # A broker may finish a handoff after the device has left, so a handoff counts for the latest attachment there.
     handoffs = tables["handoff"].rename(columns={"node": "broker"}).sort_values("t")
+    handoffs = handoffs.astype({"t": "float64", "device": "int64", "broker": "int64"})  # an empty table has no types
     starts = frame[["device", "broker", "at"]].reset_index().sort_values("at", kind="stable")
     handoffs = pd.merge_asof(handoffs, starts, left_on="t", right_on="at", by=["device", "broker"])
     totals = handoffs.groupby("index")[["events", "duplicates"]].sum().reindex(frame.index, fill_value=0)

@@ -129,7 +129,8 @@ def run(args: Arguments) -> int:
         options = [word for value in args.values for word in ("--set", value)]
         for flag, given in (("--seed", args.seed), ("--world", args.world)):
             options += [] if given is None else [flag, str(given)]
-        traceback.print_exception(error.__cause__)
+        if error.__cause__ is not None:
+            traceback.print_exception(error.__cause__)
         print_error(f"roamcast: {error}")
         print_error(f"To repeat the run: {run_command(str(args.scenario), *options, '--measure')}")
         return FAILED

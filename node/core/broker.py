@@ -230,7 +230,8 @@ class BaseBroker(Node):
         self.endpoint.start()
         self.database.open()
         # With a group key, beacons carry the challenges.
-        needs_beacons = self.routing.needs_beacons or self._uses_contacts() or self.endpoint.keyed
+        needs_beacons = self.endpoint.keyed or self.routing.needs_beacons
+        needs_beacons |= self.parts.needs_beacons() or self._uses_contacts()
         self.core.start(discovery=self.neighbors if needs_beacons else None)
         self.endpoint.traffic.start()
         if "renewals" in self.core.features:

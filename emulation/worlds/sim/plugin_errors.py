@@ -17,7 +17,7 @@ COMPARISONS = 20  # per run, because a shared table may be empty again at the en
 
 @contextmanager
 def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator[None]:
-    """Raise PluginCrash in place of an exception that has passed through a plug-in's code.
+    """Raise PluginCrash in place of an exception that has passed through a plug-in's code or object.
 
     Raises PluginError if a plug-in changes an object that all hosts share.
     """
@@ -39,15 +39,15 @@ def locate_plugin_errors(scenario: Scenario, simulation: Simulation) -> Iterator
     except Exception as error:
         selected = config.selected_plugins(scenario.node.model_dump())
         files = [plugin.file for plugin in selected.values()]
-        if not plugins.error_locations(error, files):
-            raise
         running = _running_objects(error)
+        failed = _failed_plugin(error, running, list(selected.values()))
+        if failed is None:
+            raise
         host = _failed_host(running, simulation)
         where = "" if host is None else f" on {scenario.naming.describe(host)}"
         when = f"at {simulation.clock.time:.6f} s"
         cause = plugins.describe_error(error, files)
-        name = _failed_plugin(error, running, list(selected.values())).name
-        raise plugins.PluginCrash(f'the plug-in "{name}" failed{where} {when}: {cause}') from error
+        raise plugins.PluginCrash(f'the plug-in "{failed.name}" failed{where} {when}: {cause}') from error
 
 
 def _running_objects(error: Exception) -> list[object]:
@@ -56,13 +56,13 @@ def _running_objects(error: Exception) -> list[object]:
     return [frame.f_locals["self"] for frame in reversed(frames) if "self" in frame.f_locals]
 
 
-def _failed_plugin(error: Exception, running: list[object], selected: list[plugins.Plugin]) -> plugins.Plugin:
+def _failed_plugin(error: Exception, running: list[object], selected: list[plugins.Plugin]) -> plugins.Plugin | None:
     """Return the plug-in that was running. Several may share a file, so its object is the better evidence."""
     for instance in running:
         for plugin in selected:
             if isinstance(instance, plugin.value):
                 return plugin
-    return next(plugin for plugin in selected if plugins.error_locations(error, [plugin.file]))
+    return next((plugin for plugin in selected if plugins.error_locations(error, [plugin.file])), None)
 
 
 def _failed_host(running: list[object], simulation: Simulation) -> int | None:

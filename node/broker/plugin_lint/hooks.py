@@ -28,6 +28,7 @@ _ABSTRACT = (
 _OTHER_STRATEGY_HOOKS = ("next_hops", "why_undeliverable")  # beside those that begin with "on_"
 _OTHER_HOOKS = (*_OTHER_STRATEGY_HOOKS, "should_rebroadcast", "should_forward_reply", "merge_cost", "choose_broker")
 _RESERVED = "table", "links", "_seen", "_local", "_delivery", "_env"  # names that a strategy might reuse by accident
+_BUILT_IN_PARTS = ("roamcast.node.repair.", "roamcast.node.handoff.")  # whose methods the reference does not list
 _HOOK_PREFIX = re.compile(r"_*[oO]n(_|(?=[A-Z]))")
 # From this similarity of two names (0 to 1), one is taken for a misspelling of the other.
 _MISSPELLED = 0.85
@@ -168,11 +169,13 @@ def _outside_the_class(source: Source, hooks: Mapping[str, type]) -> Iterator[Mi
 
 
 def _reserved_names(cls: type) -> set[str]:
-    """Return the attributes that a plug-in must not assign: read-only ones, and those that a strategy's base uses."""
+    """Return the attributes that a plug-in must not assign: read-only ones, and those that a built-in base uses."""
     names = set(_RESERVED) if issubclass(cls, Strategy) else set()
     if issubclass(cls, Part):
         for name, member in inspect.getmembers(cls):
             if isinstance(member, property) and member.fset is None:
+                names.add(name)
+            elif inspect.isfunction(member) and member.__module__.startswith(_BUILT_IN_PARTS):
                 names.add(name)
     return names
 

@@ -33,12 +33,13 @@ class DropPolicy(Part):
 def choose_entry(policy: DropPolicy, entries: Iterable[CachedEvent]) -> CachedEvent:
     """Return the policy's victim. Raises PluginCrash if it was not among the candidates."""
     candidates = list(entries)
-    views = [_view(entry) for entry in candidates]
-    victim = policy.choose_victim(tuple(views))
-    if victim not in views:
-        name = type(policy).__name__
-        raise PluginCrash(f"{name}.choose_victim returned {victim!r:.60}; expected one of the events that it was given")
-    return candidates[views.index(victim)]
+    views = tuple(map(_view, candidates))
+    victim = policy.choose_victim(views)
+    for view, entry in zip(views, candidates, strict=True):
+        if view is victim:
+            return entry
+    name = type(policy).__name__
+    raise PluginCrash(f"{name}.choose_victim returned {victim!r:.60}; expected one of the events that it was given")
 
 
 def _view(entry: CachedEvent) -> StoredEvent:

@@ -49,6 +49,10 @@ class PartHost(Component):
         self.add(part, purpose, self._services.endpoint.env.random)
         return part
 
+    def needs_beacons(self) -> bool:
+        """Return whether a part reads the neighbors or adds to the beacons."""
+        return bool(self._beaconing) or any("neighbors" in part.uses for part in self.parts)
+
     def start(self) -> None:
         for part in self.parts:
             part._record_declarations()

@@ -4,6 +4,7 @@ The built-in choice is in node/handoff/. The device knows only this class.
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Protocol
 
 from roamcast.node import wire
@@ -107,6 +108,8 @@ class DeviceTransport:
     ) -> bool:
         if self._selector.incarnation(node) is None:  # a real host may not know the address
             self._endpoint.dropped("not_relayed")
+            if on_failure is not None:
+                self._endpoint.env.call_later(0.0, partial(on_failure, SendFailure.NO_ACK))
             return False
         fits = self._fits(message)
         if fits:

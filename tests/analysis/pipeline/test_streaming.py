@@ -96,6 +96,14 @@ def test_streaming_metrics_equal_those_of_the_analysis(tmp_path, monkeypatch, ta
         assert 0 < numbers["misrouted_share"] < 0.5
 
 
+def test_a_roaming_client_that_never_moves_has_no_handoff():
+    tables = {"mobility": {"positions": [[0, 0], [50, 0]]}, "workload": {"roam": [1]}}
+    scenario = topologies.build(deepcopy(NARROW) | tables)
+    collector = MetricsCollector(scenario)
+    observe(scenario, collector.record)
+    assert collector.metrics()["roam_moves"] == 0
+
+
 def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     scenario = topologies.build(
         {

@@ -8,6 +8,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
 from roamcast.node.filters import parse
 from roamcast.node.schema.plugins import PluginCrash, PluginError
+from roamcast.node.types import SendFailure
 from roamcast.topologies.scenario import examples
 from tests.digests import cases, runs
 from tests.node.support.plugins import loaded, selecting
@@ -192,3 +193,12 @@ def test_an_error_names_the_part_among_those_of_one_file(tmp_path, parts, error)
 def test_a_mistake_is_refused_before_the_run(tmp_path, parts, error):
     with loaded(write(tmp_path, **parts)), pytest.raises(PluginError, match=error):
         plugins.check(NodeConfig(**CHOSEN))
+
+
+def test_a_client_learns_that_it_cannot_send_to_an_unheard_node(tmp_path):
+    world, selection = attached(write(tmp_path, BROKER_LISTENER, CLIENT_LISTENER))
+    failures = []
+    for broker in (77, 0):
+        selection.send(broker, selection.messages[0]("hi"), on_failure=failures.append)
+    world.run(1)
+    assert failures == [SendFailure.NO_ACK]

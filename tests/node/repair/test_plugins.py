@@ -181,3 +181,26 @@ def test_the_tables_count_a_repairs_own_messages_by_their_purpose_and_its_switch
     lost = {record["link"] for record in of_kind(result.run.path, "link_lost") if record["reason"] == "exchanged"}
     assert lost
     assert lost.isdisjoint(result.tables.read("repairs")["link"].to_pylist())
+
+
+@pytest.mark.parametrize(
+    ("body", "error"),
+    [
+        ("def merge_cost(self, neighbor): return 1.5", "Mine.merge_cost returned 1.5"),
+        ("def merge_cost(self, neighbor): return 300", "Mine.merge_cost returned 300"),
+        ("def __init__(self): pass", 'the plug-in "mine" failed on host'),  # in the code of its base
+    ],
+)
+def test_an_error_outside_the_plugins_file_names_the_part(tmp_path, body, error):
+    (tmp_path / "mine.py").write_text(TEMPLATE.format(base="EtxRepair", body=f"    {body}"))
+    scenario = selecting(cases.scenario_of({"strategy": "subscription"}), parent_selection="mine")
+    with loaded(tmp_path / "mine.py"), pytest.raises(PluginCrash, match=error):
+        observe(scenario, lambda *record: None)
+
+
+def test_an_attribute_must_not_hide_a_method_of_a_built_in_base(tmp_path):
+    (tmp_path / "mine.py").write_text(
+        TEMPLATE.format(base="EtxRepair", body="    def on_start(self): self.deadline = 1")
+    )
+    with loaded(tmp_path / "mine.py"), pytest.raises(PluginError, match="self.deadline belongs to the base class"):
+        plugins.check(NodeConfig(parent_selection="mine"))

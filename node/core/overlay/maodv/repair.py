@@ -13,6 +13,7 @@ from roamcast.node.core.overlay.maodv.parents import Parents, link_cost
 from roamcast.node.core.overlay.maodv.search import Candidate, Search
 from roamcast.node.core.overlay.maodv.state import SEEKING, TreeNode
 from roamcast.node.core.parts.part import Part
+from roamcast.node.schema.plugins import PluginCrash
 from roamcast.node.types import LinkId, NodeId, Route
 
 type SwitchParent = Callable[[tuple[NodeId, ...], Callable[[str], None]], None]  # see `Repair.switch_parent`
@@ -227,3 +228,11 @@ class Repair(Part):
     def __report(self, done: Callable[[str], None] | None, outcome: str) -> None:
         if done is not None:
             self.call_later(0.0, partial(done, outcome))
+
+
+def checked_merge_cost(repair: Repair, neighbor: int) -> int:
+    """Return the repair's `merge_cost`. Raises PluginCrash if a message cannot carry it."""
+    cost = repair.merge_cost(neighbor)
+    if type(cost) is not int or not 1 <= cost <= 255:
+        raise PluginCrash(f"{type(repair).__name__}.merge_cost returned {cost!r}; expected an integer from 1 to 255")
+    return cost

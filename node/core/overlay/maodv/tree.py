@@ -22,7 +22,7 @@ from roamcast.node.core.overlay.maodv.discovery import RouteDiscovery
 from roamcast.node.core.overlay.maodv.join import Join
 from roamcast.node.core.overlay.maodv.merge import Merge
 from roamcast.node.core.overlay.maodv.parents import Parents
-from roamcast.node.core.overlay.maodv.repair import Repair, SwitchParent
+from roamcast.node.core.overlay.maodv.repair import Repair, SwitchParent, checked_merge_cost
 from roamcast.node.core.overlay.maodv.reroot import Reroot
 from roamcast.node.core.overlay.maodv.search import Search
 from roamcast.node.core.overlay.maodv.state import (
@@ -377,7 +377,7 @@ class Maodv(RootedTree):
         self._hears_beacons = type(self.repair).on_beacon_heard is not Repair.on_beacon_heard  # saves time
         self.join.grants_locally = self.repair.joins_locally and "exchanges" not in self._config.features()
         self.discovery = RouteDiscovery(ctx, self, self.join, self.repair)
-        self.merge = Merge(ctx, self, self.join, self.repair.merge_cost)
+        self.merge = Merge(ctx, self, self.join, partial(checked_merge_cost, self.repair))
         self._reroot = reroot = Reroot(ctx, self, self.join)
         self.link_to = reroot.link_to
         self.may_link = reroot.may_link
