@@ -11,11 +11,11 @@ def test_a_link_serves_once_in_each_contact_and_says_what_ended_that():
     attachments = frame("device broker up down", (2, 1, 5.0, 8.0))
     without_tree = frame("node up down", (1, 45.0, 99.0))
     assert sorted(service.service_links(CONTACTS, tree_links, attachments, without_tree, clients=[2])) == [
-        ("client", 2, 1, 5, 8, False, None),
-        ("link", 0, 1, 2, 10, True, "a"),
-        ("link", 0, 1, 12, 20, False, "a"),
-        ("link", 0, 1, 30, 50, True, "b"),
-        ("partition", 0, 1, 45, 50, True, None),
+        ("client", 2, 1, 5, 8, False, None, None),
+        ("link", 0, 1, 2, 10, True, "a", None),
+        ("link", 0, 1, 12, 20, False, "a", None),
+        ("link", 0, 1, 30, 50, True, "b", None),
+        ("partition", 0, 1, 45, 50, True, None, None),
     ]
 
 

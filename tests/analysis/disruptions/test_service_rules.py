@@ -11,11 +11,11 @@ def test_service_needs_contact_and_a_tree_link_an_attachment_or_a_broker_without
     attachments = frame("device broker up down", (3, 2, 5.0, 45.0))
     without_tree = frame("node up down", (1, 30.0, 50.0), (2, 30.0, 50.0))
     assert sorted(service.service_links(contacts, tree, attachments, without_tree, [3])) == [
-        ("client", 3, 2, 5, 45, True, None),
-        ("link", 0, 1, 2, 10, True, "A"),
-        ("link", 0, 1, 12, 20, False, "A"),
-        ("partition", 0, 1, 30, 50, True, None),
-        ("partition", 1, 2, 30, 50, True, None),
+        ("client", 3, 2, 5, 45, True, None, None),
+        ("link", 0, 1, 2, 10, True, "A", None),
+        ("link", 0, 1, 12, 20, False, "A", None),
+        ("partition", 0, 1, 30, 50, True, None, None),
+        ("partition", 1, 2, 30, 50, True, None, None),
     ]
 
 

@@ -96,5 +96,6 @@ def test_a_ferry_delivers_all_lasting_events_if_it_drops_by_expiry(tmp_path, pol
 def test_a_policy_that_reads_the_neighbors_gets_beacons_under_a_strategy_without_them(tmp_path):
     with loaded(write(tmp_path, "uses = ['neighbors']\n    def choose_victim(self, stored): return stored[0]")):
         world = RadioWorld(2, strategy="flood", cache_eviction="mine")
+    world.link(0, 1)
     world.run(5)
     assert list(world.brokers[0].neighbors.two_way) == [1]
