@@ -1,6 +1,7 @@
 """The standard output of `roamcast sub --catch-up`, which tells when the other side has taken an event.
 
-A pipe has taken an event once its reader has read it, and a file once it is on disk. Only then may it be confirmed.
+A pipe or a Unix socket has taken an event once its reader has read it, and a file once it is on disk. Only then may it
+be confirmed.
 """
 
 import fcntl
@@ -8,6 +9,7 @@ import math
 import os
 import re
 import select
+import socket
 import stat
 import sys
 import termios
@@ -80,6 +82,35 @@ class _Pipe(Output):
         return False
 
 
+class _UnixSocket(Output):
+    """Holds one event at a time, like a pipe. Node.js gives one to each child, and systemd to each service."""
+
+    def __init__(self, descriptor: int) -> None:
+        super().__init__()
+        self._descriptor = descriptor
+        self._changes = select.epoll()
+        self._changes.register(descriptor, select.EPOLLOUT | select.EPOLLET)  # signals each write that has been read
+        self._errors = select.poll()
+        self._errors.register(descriptor, select.POLLERR)
+
+    def wait_until_taken(self, deadline: float) -> bool:
+        while has_reader():
+            queued = fcntl.ioctl(self._descriptor, termios.TIOCOUTQ, bytes(4))  # SIOCOUTQ
+            # A reader that closes empties the queue too, but Linux first sets an error if there is unread data.
+            if any(flags & select.POLLERR for _, flags in self._errors.poll(0)):
+                break
+            if int.from_bytes(queued, sys.byteorder) <= 1:  # Linux still counts one byte while it signals
+                return super().wait_until_taken(deadline)
+            seconds = min(deadline - time.monotonic(), MAX_PIPE_WAIT)
+            if seconds <= 0:
+                break
+            self._changes.poll(seconds)
+        return False
+
+    def close(self) -> None:
+        self._changes.close()
+
+
 class _File(Output):
     """Keeps whole events only, and syncs them in groups."""
 
@@ -148,4 +179,8 @@ def open_output(has_lines: bool) -> Output:
     mode = os.fstat(descriptor).st_mode
     if stat.S_ISFIFO(mode):
         return _Pipe(descriptor)
+    if stat.S_ISSOCK(mode):
+        with socket.socket(fileno=os.dup(descriptor)) as stream:
+            if stream.family == socket.AF_UNIX:
+                return _UnixSocket(descriptor)
     return _File(descriptor, has_lines) if stat.S_ISREG(mode) else Output()

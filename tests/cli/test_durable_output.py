@@ -3,6 +3,7 @@
 import json
 import os
 import resource
+import socket
 import subprocess
 import sys
 from functools import partial
@@ -65,6 +66,26 @@ def test_each_start_continues_where_the_reader_of_the_pipe_has_ended(sub, reader
     assert numbers(output) == list(range(BACKLOG))
 
 
+@pytest.mark.parametrize("ending", ["close", "terminate", "deadline"])
+def test_each_start_continues_where_the_reader_of_a_unix_socket_has_ended(sub, ending):
+    output = b""
+    for _ in range(2):
+        reader, writer = socket.socketpair()
+        reader.settimeout(PATIENCE)
+        with writer:
+            program = sub(*(["-W", 3] if ending == "deadline" else []), stdout=writer)
+        with reader, reader.makefile("rb", buffering=0) as lines:
+            output += b"".join(lines.readline() for _ in range(21))
+            assert reader.recv(1)  # a part of the next event
+            if ending == "terminate":
+                program.terminate()
+            if ending != "close":
+                program.wait(PATIENCE)
+        assert program.wait(PATIENCE) == 0
+    output += sub("-C", 1, "-W", 3, stdout=subprocess.PIPE).communicate(timeout=PATIENCE)[0]
+    assert numbers(output) == list(range(43))
+
+
 def test_a_pipe_that_nobody_reads_does_not_outlast_the_deadline_and_takes_nothing(sub):
     sub("-W", 0.5, stdout=subprocess.PIPE).wait(PATIENCE)
     assert numbers(sub("-C", 1, stdout=subprocess.PIPE).communicate(timeout=PATIENCE)[0]) == [0]
@@ -100,6 +121,14 @@ def test_a_file_gets_each_event_once_after_a_power_cut(sub, tmp_path, torn):
         sub(stdout=output)
         until(lambda: b'"n": %d' % (BACKLOG - 1) in path.read_bytes(), "the last event does not arrive")
     assert numbers(path.read_bytes()) == list(range(BACKLOG))
+
+
+def test_a_torn_line_is_removed_from_a_file_that_also_gets_the_messages(sub, tmp_path):
+    with (tmp_path / "out").open("ab", buffering=0) as output:
+        output.write(b'{"event": "1.2.3", "attri')
+        sub("-C", 1, stdout=output, stderr=output).wait(PATIENCE)
+    message, event = (tmp_path / "out").read_bytes().splitlines()
+    assert (message, numbers(event)) == (b"subscribed: n exists", [0])
 
 
 def test_the_unfinished_line_of_another_program_stays(sub, tmp_path):
