@@ -50,17 +50,23 @@ class Device(BaseDevice):
         return True
 
     def drain(self, done: Callable[[], object]) -> None:
-        """Call `done` once durable subscribers have fetched from the log: at once, or within `STOP_DEADLINE`."""
+        """Call `done` once a broker has all events and durable subscribers have fetched, within `STOP_DEADLINE`.
+
+        After `move_out`, the device seeks no broker, and therefore does not wait.
+        """
         deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
 
-        def poll() -> None:
-            if self.broker is not None and self.durable.is_needed() and self.env.now() + STOP_POLL_INTERVAL < deadline:
-                self.env.call_later(STOP_POLL_INTERVAL, poll)
+        def wait_while(is_busy: Callable[[], bool], then: Callable[[], object]) -> None:
+            if is_busy() and self.env.now() + STOP_POLL_INTERVAL < deadline:
+                self.env.call_later(STOP_POLL_INTERVAL, lambda: wait_while(is_busy, then))
             else:
-                done()
+                then()
 
-        self.durable.prepare_stop()
-        poll()
+        def linger() -> None:
+            self.durable.prepare_stop()
+            wait_while(lambda: self.broker is not None and self.durable.is_needed(), done)
+
+        wait_while(lambda: self.unsent > 0 and not self._suspended, linger)
 
     # ---- inputs from durable subscribers, documented in DurableParticipant
     def resume(self, client: str, on_update: OnUpdate, max_wait: float | None = None) -> None:

@@ -31,6 +31,12 @@ from tests.node.support.host.field_hosts import PATIENCE, as_root, own_port, unt
 from tests.support.namespace import in_new_namespace
 
 
+@pytest.fixture(autouse=True)
+def short_close(monkeypatch):
+    """No broker is in range here, so `close` waits until its deadline."""
+    monkeypatch.setattr("roamcast.node.device.STOP_DEADLINE", 0.2)
+
+
 def test_bad_interface_and_missing_id(tmp_path):
     with pytest.raises(ClientError, match="there is no interface nosuch0; there are lo"):
         RoamingClient("nosuch0", id=70, state=False)

@@ -1,7 +1,8 @@
-"""A real program's `RoamingClient` is plugged from one daemon's network into another's."""
+"""A real program's `RoamingClient` is plugged from one daemon's network into another's, or runs only for a moment."""
 
 import os
 import subprocess
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -72,3 +73,14 @@ def test_a_client_attaches_without_beacons_whenever_its_carrier_returns(cells):
             subscriber.subscribe('kind = "a"')
             event = client.publish({"kind": "a"})
             assert until(lambda: subscriber.receive(0.5), "the event did not arrive").id == event
+
+
+@as_root
+def test_a_client_that_publishes_and_closes_at_once_delivers_its_event(cells):
+    hosts, switch, device = cells
+    with Client(hosts[0].socket) as subscriber:
+        subscriber.subscribe('kind = "a"')
+        with open_client(device) as client:
+            event = client.publish({"kind": "a"})
+            threading.Timer(0.5, ip, ["link", "set", "port3", "up"], {"at": switch}).start()
+        assert until(lambda: subscriber.receive(0.5), "the event did not arrive").id == event

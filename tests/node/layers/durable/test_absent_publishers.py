@@ -109,10 +109,10 @@ def test_a_sensor_that_wakes_publishes_and_ends_holds_up_nobody():
     world, programs = sleeping_sensor()
     expected = []
     for number in range(4):
-        if number == 1:  # it ends before it has met a broker
+        if number == 1:  # it is stopped before it has met a broker
             world.boot(3)
             expected.append(world.publish(3))
-            assert world.end(3) < 0.1
+            world.stop(3)
             continue
         expected.append(wake(world, 3, 0, 2, 0)[1])
         assert world.end(3) <= 5.1
@@ -120,6 +120,30 @@ def test_a_sensor_that_wakes_publishes_and_ends_holds_up_nobody():
         world.run(20)
     world.run(MAX_WAIT)
     assert not any(program.gaps for program in programs)
+
+
+def test_a_sensor_that_ends_right_after_it_wakes_delivers_its_event_and_those_of_a_start_without_a_broker():
+    world, programs = sleeping_sensor()
+    expected = []
+    for _ in range(3):
+        world.boot(3)
+        expected.append(world.publish(3))
+        world.stop(3)
+        world.boot(3)
+        expected.append(world.publish(3))
+        assert LINGER < world.end(3) <= STOP_DEADLINE
+        assert [program.ids for program in programs] == [expected] * 3
+        world.run(20)
+
+
+@pytest.mark.parametrize(("is_detached", "seconds"), [(False, STOP_DEADLINE), (True, 0)])
+def test_a_device_with_unsent_events_seeks_a_broker_until_the_deadline_unless_it_is_detached(is_detached, seconds):
+    world = DurableWorld(2, [1])
+    world.crash(0)
+    world.publish(1)
+    if is_detached:
+        world.brokers[1].move_out()
+    assert world.end(1) == pytest.approx(seconds, abs=2 * STOP_POLL_INTERVAL)
 
 
 def test_a_device_that_is_switched_off_after_its_event_holds_up_nobody():
