@@ -104,6 +104,8 @@ def _scratch_folder() -> tempfile.TemporaryDirectory[str]:
 
 
 def _create_venv() -> None:
+    # `python3` may point to another version after an upgrade, or lie in an activated `.venv`, which is removed next.
+    interpreter = os.path.realpath(sys.executable)
     if STAMP.is_file():
         shutil.rmtree(VENV)
     elif any(VENV.glob("*")):
@@ -112,7 +114,6 @@ def _create_venv() -> None:
         raise SetupError(f"{ROOT} has {free / 2**30:.1f} GiB free, but set-up needs {MIN_FREE_BYTES / 2**30:.0f} GiB")
     VENV.mkdir(exist_ok=True)
     STAMP.touch()
-    interpreter = os.path.realpath(sys.executable)  # `python3` may point to another version after an upgrade
     _run("create the environment", [interpreter, "-I", "-m", "venv", "--without-pip", VENV], os.environ)
 
 

@@ -435,6 +435,12 @@ def test_uv_installs_the_missing_python_once(checkout, tmp_path):
     second = start(checkout, "echo", "up", **settings)
     assert second.stdout == first.stdout, second.stderr
     assert "with uv" not in second.stderr
+    (checkout / ".venv/requirements.lock").write_text("")  # as after a failed set-up
+    command = [checkout / "cli/bootstrap/find-python", bootstrap.VERSION]
+    assert Path(subprocess.check_output(command, env=settings, text=True)).is_relative_to(tmp_path / "data")
+    activated = {"PATH": f"{checkout}/.venv/bin:{settings['PATH']}"}
+    third = start(checkout, "echo", "up", **settings | activated)
+    assert third.stdout == first.stdout, third.stderr
 
 
 @pytest.mark.parametrize("is_own", [False, True])
