@@ -19,6 +19,8 @@ from roamcast.cli.location import LocationArguments, add_location_options, apply
 from roamcast.errors import RoamcastError
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from roamcast.node.client import Client
 
 RETRY_DELAY = 0.5  # s
@@ -120,10 +122,8 @@ def run(args: Arguments) -> int:
     waits = args.lines and args.reconnect  # a sensor may start before its node, and outlasts that node's updates
     if args.lines:
         _check_options(args)
-    if waits:
-        _enlarge_pipe()
     try:
-        with Client(control, timeout=None) if waits else Client(control, reconnect=args.reconnect) as client:
+        with _connect_patiently(control) if waits else Client(control, reconnect=args.reconnect) as client:
             apply_location(client, args)
             _advertise(client, args.advertise)
             if args.lines:
@@ -149,12 +149,19 @@ def _check_options(args: Arguments) -> None:
         raise UserError(str(error)) from None
 
 
-def _enlarge_pipe() -> None:
-    """Let the lines wait in the pipe while the node is away. A sensor whose write blocks would miss readings."""
+def _connect_patiently(control: str | Path | None) -> Client:
+    """Wait for the node, and let the lines wait in the pipe. A sensor whose write blocks would miss readings."""
     import fcntl
+
+    from roamcast.node.client import Client
 
     with suppress(OSError, AttributeError):  # not a pipe, or not Linux
         fcntl.fcntl(sys.stdin, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+    try:
+        return Client(control, timeout=None)
+    except KeyboardInterrupt:
+        warn("stopped before the node answered; any lines that waited are dropped")
+        raise
 
 
 def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arguments) -> int:
@@ -177,6 +184,9 @@ def _publish_lines(client: Client, common: Attributes, payload: bytes, args: Arg
             info(f"line {number}: {error} (skipped, {skipped:,} in all)")
         except OutputError as error:  # the event is published, and later ids are discarded
             warn(error)
+        except KeyboardInterrupt:
+            warn(f"stopped at line {number}, which may be unpublished; any later lines that waited are dropped")
+            raise
     return USAGE_ERROR if skipped else 0
 
 

@@ -10,7 +10,6 @@ without limit, because a host without a battery-backed clock underestimates the 
 import math
 import os
 import sqlite3
-import stat
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -24,6 +23,7 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import restrict
 from roamcast.node.host.boot import boot_id, is_clock_synchronized, uptime
 from roamcast.node.host.control.protocol import BEFORE_BOOT
+from roamcast.node.host.files import hide_from_others
 from roamcast.node.layers.durable.program import MAX_CLAIMS, Claim
 
 _TABLES = (
@@ -59,7 +59,7 @@ class CheckpointFile(Checkpoint):
             self._database = sqlite3.connect(file, timeout=0, check_same_thread=False)
             try:
                 self._load(boot_id())
-                _hide_from_others(file.resolve())
+                hide_from_others(Path(f"{file.resolve()}{suffix}") for suffix in ("", "-wal"))
             except BaseException:
                 self._database.close()
                 raise
@@ -171,13 +171,6 @@ class CheckpointFile(Checkpoint):
             raise (CheckpointInUseError if is_locked else CheckpointError)(
                 f"{self._path}: cannot keep the checkpoint ({error}); give each subscriber a writable file of its own"
             ) from None
-
-
-def _hide_from_others(file: Path) -> None:
-    """Tighten a file that an earlier release has created. Its filters tell what the subscriber watches."""
-    for part in (file, Path(f"{file}-wal")):
-        with suppress(FileNotFoundError, PermissionError):  # only the owner may
-            part.chmod(stat.S_IMODE(part.stat().st_mode) & ~stat.S_IRWXO)
 
 
 def _normal_form(filter: str, area: object) -> str:

@@ -3,7 +3,8 @@
 import errno
 import fcntl
 import os
-from collections.abc import Iterator, Mapping
+import stat
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
@@ -18,6 +19,16 @@ UNWRITTEN = b"\0\xff"  # a power cut can leave these bytes in place of data
 def open_nofollow(path: str, flags: int) -> int:
     """Open a file without following a symbolic link; an `opener` for `open`."""
     return os.open(path, flags | os.O_NOFOLLOW, 0o666)
+
+
+def hide_from_others(paths: Iterable[Path]) -> None:
+    """Take other users' rights to these files, which an earlier release may have created."""
+    for path in paths:
+        # The file may be gone or another user's, or lie on a file system without modes.
+        with suppress(OSError):
+            mode = path.lstat().st_mode
+            if stat.S_ISREG(mode) and mode & stat.S_IRWXO:
+                path.chmod(stat.S_IMODE(mode) & ~stat.S_IRWXO)
 
 
 @contextmanager

@@ -4,7 +4,6 @@ The first one of a kind is DATABASE.KIND, and the later ones are DATABASE.KIND.2
 """
 
 import glob
-import stat
 from contextlib import suppress
 from pathlib import Path
 
@@ -35,16 +34,6 @@ def take_back(database: Path, node: NodeId) -> None:
             _move(path, database)
             print_status(f"{path}: found the log of node {node}; moved it back to {database}")
             return
-
-
-def hide_from_others(database: Path) -> None:
-    """Take other users' rights to a database, to SQLite's files beside it, and to those that were set aside."""
-    for path in database.parent.glob(f"{glob.escape(database.name)}*"):
-        # The file may be gone or another user's, or lie on a file system without modes.
-        with suppress(OSError):
-            mode = path.lstat().st_mode
-            if stat.S_ISREG(mode) and mode & stat.S_IRWXO:
-                path.chmod(stat.S_IMODE(mode) & ~stat.S_IRWXO)
 
 
 def _numbered(database: Path, kind: str) -> dict[int, Path]:

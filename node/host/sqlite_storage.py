@@ -1,5 +1,6 @@
 """A real host's storage: one SQLite file. A thread commits, because an SD card can take a second to sync."""
 
+import glob
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
@@ -12,8 +13,9 @@ from time import monotonic
 from roamcast.migrations import node_log
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import boot_id, uptime
+from roamcast.node.host.files import hide_from_others
 from roamcast.node.host.reactor import READ, CallbackGroup
-from roamcast.node.host.set_aside import DAMAGED, FOREIGN, hide_from_others, set_aside
+from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
 from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
 
 CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
@@ -31,7 +33,7 @@ def connect(path: Path) -> sqlite3.Connection:
     """Open or create a database for writing, unreadable for other users. Raises sqlite3.Error and OSError."""
     if not path.exists():
         path.touch(MODE)
-    hide_from_others(path)
+    hide_from_others(path.parent.glob(f"{glob.escape(path.name)}*"))  # with SQLite's files and those set aside
     database = sqlite3.connect(path, check_same_thread=False)
     try:
         database.executescript(f"PRAGMA page_size = {PAGE_BYTES}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")

@@ -55,6 +55,7 @@ from roamcast.node.client.mqtt.topics import filters_for
 from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
 from roamcast.node.host.boot import uptime
+from roamcast.node.host.control.paths import search_path
 from roamcast.node.layers.durable.program import Gap
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import MAX_AGE
@@ -473,7 +474,8 @@ class Bridge:
                     if has_waited:
                         self._warn("connected to the node")
                     return client
-                self._warn(f"waiting for the node: none answers at {self._control or 'the default socket'}")
+                sockets = self._control or " or ".join(map(str, search_path()))
+                self._warn(f"waiting for the node: none answers at {sockets}")
             except ClientError as error:
                 self._warn(f"waiting for the node: {error}")
             client.close()

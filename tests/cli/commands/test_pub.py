@@ -60,6 +60,25 @@ def test_lines_wait_for_a_node_that_starts_late_or_restarts(node, tmp_path):
     assert [record["event"] for record in node.kinds("published")] == [first, *later.split()]
 
 
+@pytest.mark.parametrize(("had_node", "words"), [(False, "before the node answered"), (True, "at line 2")])
+def test_a_stop_while_the_node_is_away_reports_the_dropped_lines(node, tmp_path, had_node, words):
+    if had_node:
+        node.start()
+        node.ready()
+    with start("pub", "-l", "--control", node.socket, cwd=tmp_path, stdin=subprocess.PIPE) as pub:
+        if had_node:
+            print(1, file=pub.stdin, flush=True)
+            pub.stdout.readline()
+            node.end()
+        print("2\n3", file=pub.stdin, flush=True)
+        assert "waiting for" in pub.stderr.readline()
+        pub.terminate()
+        _, errors = pub.communicate(timeout=PATIENCE)
+    assert pub.returncode != 0
+    assert f"stopped {words}" in errors
+    assert "lines that waited are dropped" in errors
+
+
 def test_without_reconnecting_the_pipe_ends_with_its_node(node, tmp_path):
     node.start()
     node.ready()

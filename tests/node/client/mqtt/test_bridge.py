@@ -519,7 +519,7 @@ async def test_a_waiting_bridge_names_the_socket_at_which_it_waits(tmp_path, mon
     log = []
     with trio.move_on_after(1):
         await bridge.Bridge(control, tmp_path / "db", BrokerAddress("broker", 1), [], [], log.append).serve()
-    assert log == [f"waiting for the node: none answers at {control if is_named else 'the default socket'}"]
+    assert log == [f"waiting for the node: none answers at {control or tmp_path / 'default'}"]
 
 
 @trio_test(virtual_time=True)
