@@ -82,7 +82,8 @@ class ComparisonReport:
         if path.suffix == ".html":
             from roamcast.analysis.report.studies import study_report
 
-            study_report.write(self, path)
+            tested = self.comparisons, self.trend_comparisons
+            study_report.write(*tested, self.diagnostics, self.styles, self.failed, path)
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":

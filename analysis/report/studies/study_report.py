@@ -4,13 +4,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from roamcast.analysis.comparison.compare import Comparison
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition
 from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS, following_keys
 from roamcast.analysis.report import charts, line_styles
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
 from roamcast.analysis.report.studies import axes, combined, comparison_table, key_labels, loss_tables
 from roamcast.analysis.report.studies.combined import Figure
-from roamcast.analysis.report.studies.comparison import ComparisonReport
+from roamcast.diagnostics import Diagnostic
 
 HEADLINE_METRICS = (*BRIEF_METRICS, "ratio_to_bound", "interruption_median")
 # The chart of delivery over time has a line for each run, and is legible with up to this many settings.
@@ -19,26 +20,32 @@ MAX_SETTINGS_OVER_TIME = 3
 LINES_PER_PART = 6
 
 
-def write(report: ComparisonReport, path: Path) -> None:
-    """Write the report. Raises AnalysisError."""
-    groups = [setting.group for block in comparison_table.blocks(report.comparisons) for setting in block]
+def write(
+    comparisons: Sequence[Comparison],
+    trends: Sequence[Comparison],
+    diagnostics: Sequence[Diagnostic],
+    styles: line_styles.RunStyles,
+    failed: Sequence[str],
+    path: Path,
+) -> None:
+    """Write the report. `failed` has a line for each run that is left out. Raises AnalysisError."""
+    groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
     runs = [run for group in groups for run in group.runs]
     names = key_labels.group_names(runs, key_labels.distinguishing_keys(runs))
     named = [replace(group, label=names.get(group.label, group.label)) for group in groups]
-    figures = list(_figures(named, runs, report.styles))
+    figures = list(_figures(named, runs, styles))
     if len(named) <= MAX_SETTINGS_OVER_TIME:
-        figures += combined.delivery_over_time(named, report.styles)
-    tested = report.comparisons, report.trend_comparisons
+        figures += combined.delivery_over_time(named, styles)
     tables = {
-        "findings": comparison_table.build(*tested, BRIEF_METRICS)._replace(title="Results"),
-        "numbers": comparison_table.build(*tested)._replace(title="Comparison"),
+        "findings": comparison_table.build(comparisons, trends, BRIEF_METRICS)._replace(title="Results"),
+        "numbers": comparison_table.build(comparisons, trends)._replace(title="Comparison"),
         "budget": loss_tables.budget(named),
         "losses": loss_tables.reasons(named),
     }
     title, _, repetitions = comparison_table.title(groups).rpartition(": ")
     subtitle = f"{len(groups)} settings, {len(runs)} runs: {repetitions}"
     page = combined.Page(title, subtitle, figures, {name: table for name, table in tables.items() if table.headings})
-    combined.write_page(page, named, report.diagnostics, report.failed, path)
+    combined.write_page(page, named, diagnostics, failed, path)
 
 
 def _figures(groups: Sequence[RunGroup], runs: Runs, styles: line_styles.RunStyles) -> Iterator[Figure]:
