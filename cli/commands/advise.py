@@ -42,8 +42,9 @@ def run(args: Arguments) -> int:
     """Return 0, or 1 if some runs failed or violated safety. Raises RoamcastError if nothing could be started."""
     from roamcast import api
     from roamcast.cli.compiler import automatic
-    from roamcast.experiments.studies.advice import Draft
+    from roamcast.experiments.studies.advice import Draft, check_metric
 
+    check_metric(args.metric)
     draft = Draft.read(args.study, assignments(args.values, "churn.uptime=30")).with_seeds(args.seeds)
     study = studies.announce(draft.build(), args.keep)
     seconds = sweep.prepare(args, study)

@@ -34,7 +34,7 @@ BASELINE = "as given"
 DEFAULT_SEEDS = "1-10"
 # If fewer pairs than this share were avoidably lost, time ranks the variants in place of delivery.
 MIN_LOST_SHARE = 0.001
-MIN_PART_SHARE = 0.15  # A part of the budget gets its remedies tried if it has this share of what was avoidable.
+MIN_PART_SHARE = 0.15  # A part of the budget gets its remedies tried if it has this share of the losses or the delay.
 DELIVERY_METRICS = ("ratio", "ratio_all")
 
 
@@ -70,7 +70,7 @@ class Draft(NamedTuple):
 
     def build(self, added: Sequence[Variant] = ()) -> Study:
         """Return the study of the user's settings, or of the baseline and the `added` ones. Raises ScenarioError."""
-        settings = [{"label": BASELINE}, *({"label": one.label, "node": dict(one.node)} for one in added)]
+        settings = [{"label": BASELINE}, *(one.setting() for one in added)]
         return studies.build(self.path, {"settings": settings} | self.tables, self.base, self.overrides)
 
 
@@ -82,11 +82,14 @@ class Advice(SweepResults):
         ranking: The `ComparisonReport` of the variants with the scenario as given, the most helpful first.
     """
 
-    def __init__(self, results: SweepResults, metric: str, tried: Sequence[Variant]) -> None:
+    def __init__(self, results: SweepResults, metric: str, tried: Sequence[Variant], is_chosen: bool) -> None:
         vars(self).update(vars(results))
         report = self.compare()
         tested = [one.key for one in compare.tested_metrics(report.comparisons)]
-        self.metric = metric if metric in tested else "ratio"  # `ratio_all` is tested only if hosts went down
+        if is_chosen and metric not in tested:
+            report = self.compare(metrics=[*tested, metric])
+        # By default, `ratio_all` is tested only if hosts went down. Otherwise it equals `ratio`.
+        self.metric = metric if is_chosen or metric in tested else "ratio"
         self._tried = tried
         self._blocks = [
             sorted((setting.comparison for setting in block if setting.comparison), key=self._gain, reverse=True)
@@ -123,11 +126,12 @@ class Advice(SweepResults):
     def _conclusion(self, block: Sequence[Comparison]) -> str:
         """Return the sentences on one baseline, given its ranked comparisons."""
         baseline = block[0].left
-        shares = _avoidable_shares(baseline, self.metric)
+        is_about_losses = self.metric in DELIVERY_METRICS
+        shares = _avoidable_shares(baseline, "lost" if is_about_losses else "delay")
         sentences = [f"{baseline.label}:"] if len(self._blocks) > 1 else []
         if shares:
             part = max(shares, key=shares.__getitem__)
-            cost = "losses" if self.metric in DELIVERY_METRICS else "delay"
+            cost = "losses" if is_about_losses else "delay"
             sentences.append(f"Of the avoidable {cost}, the largest part is {part} ({100 * shares[part]:.0f} %).")
         verdicts = {
             one.right.runs[0].value("label"): row.verdict
@@ -147,10 +151,15 @@ class Advice(SweepResults):
         return " ".join(sentences)
 
 
-def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | None = None) -> Advice:
-    """Run the draft and its variants through `sweep`, and rank them. Raises RoamcastError."""
+def check_metric(metric: str | None) -> None:
+    """Raise AnalysisError unless this metric can rank variants."""
     if metric is not None and metric not in BRIEF_METRICS:
         raise AnalysisError(f"`metric=`: found {show(metric)}; give one of {', '.join(BRIEF_METRICS)}")
+
+
+def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | None = None) -> Advice:
+    """Run the draft and its variants through `sweep`, and rank them. Raises RoamcastError."""
+    check_metric(metric)
     study = draft.build()
     if not draft.lists_variants and study.settings[0].scenario.middleware:
         hint = "list the changes to try as the [[settings]] of a study, after the baseline"
@@ -160,17 +169,23 @@ def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | N
         raise AnalysisError(f"every run failed; {results.failed[0]}")
     first = results.where(label=study.settings[0].label.partition(": ")[0])
     baselines = [RunGroup(label, setting.runs) for label, setting in first.settings().items()]
-    metric = metric or _default_metric(baselines)
+    if metric and not any(baseline.values(metric) for baseline in baselines):
+        raise AnalysisError(f"`metric=`: the baseline's runs have no value for {metric}; choose another one")
     tried = []
     if not draft.lists_variants:
-        shares = (item for baseline in baselines for item in _avoidable_shares(baseline, metric).items())
-        tried = list(suitable_variants(draft, {part for part, share in shares if share >= MIN_PART_SHARE}))
+        tried = list(suitable_variants(draft, large_parts(baselines)))
         results = sweep(draft.build(tried))
     if not factors(results.runs):
         raise AnalysisError(
             results.failed[0] if results.failed else f"{draft.path}: found no variant; add [[settings]]"
         )
-    return Advice(results, metric, tried)
+    return Advice(results, metric or _default_metric(baselines), tried, is_chosen=metric is not None)
+
+
+def large_parts(baselines: Sequence[RunGroup]) -> set[str]:
+    """Return the parts of the budget that have much of a baseline's avoidable losses, or of its delay."""
+    budgets = (_avoidable_shares(baseline, quantity) for baseline in baselines for quantity in ("lost", "delay"))
+    return {part for shares in budgets for part, share in shares.items() if share >= MIN_PART_SHARE}
 
 
 def suitable_variants(draft: Draft, parts: set[str]) -> Iterator[Variant]:
@@ -195,15 +210,15 @@ def _default_metric(baselines: Sequence[RunGroup]) -> str:
     return "interruption_time" if has_times and not has_losses else "ratio_all"
 
 
-def _avoidable_shares(baseline: RunGroup, metric: str) -> dict[str, float]:
-    """Return each part's share of the avoidable losses, or of the delay unless the metric is a delivery ratio."""
-    quantity = "lost" if metric in DELIVERY_METRICS else "delay"
+def _avoidable_shares(baseline: RunGroup, quantity: str) -> dict[str, float]:
+    """Return each part's share of what was avoidable of this quantity, which is "lost" or "delay"."""
     means = {part: _mean(baseline, f"budget_{quantity}_{part}") for part in PARTS if part != "unavoidable"}
     costs = {part: mean for part, mean in means.items() if mean > 0}
     return {part: cost / sum(costs.values()) for part, cost in costs.items()}
 
 
 def _describe(variant: Variant) -> str:
-    values = ", ".join(f"{key} = {config.as_text(value)}" for key, value in variant.node.items())
+    changes = {**variant.node, **{f"workload.{key}": value for key, value in variant.workload.items()}}
+    values = ", ".join(f"{key} = {config.as_text(value)}" for key, value in changes.items())
     aim = f" (aims at {', '.join(variant.parts)})" if variant.parts else ""
     return f"  {variant.label}: {values}{aim}"

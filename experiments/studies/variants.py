@@ -8,11 +8,17 @@ from roamcast.topologies.scenario.scenario import Scenario
 
 
 class Variant(NamedTuple):
-    """A change of the node's settings, and the parts of the budget at which it aims."""
+    """A change of the node's or the workload's settings, and the parts of the budget at which it aims."""
 
     label: str
     node: Mapping[str, Any]
     parts: tuple[str, ...] = ()
+    workload: Mapping[str, Any] = {}
+
+    def setting(self) -> dict[str, Any]:
+        """Return the variant as a table of a study's [[settings]]."""
+        changes = {"node": self.node, "workload": self.workload}
+        return {"label": self.label} | {name: dict(values) for name, values in changes.items() if values}
 
 
 # Reconciliation has two rivals: a refresh as slow as the leader's beacons, and one that is quick but costly.
@@ -48,6 +54,7 @@ def _remedies(node: Mapping[str, Any]) -> Iterator[Variant]:
         yield Variant("quicker beacons", scaled("hello_interval", 0.5), ("detection", "return"))
         yield Variant("neighbors at first beacon", {"hello_up": 1}, ("return",))
         yield Variant("slower beacons", scaled("hello_interval", 2), ("congestion",))
+    yield Variant("durable subscriptions", {}, ("return",), workload={"catch_up": True})
     yield Variant("quicker hellos", scaled("olsr_hello_interval", 0.5), ("detection", "return"))
     yield Variant("link reports", {"olsr_link_reports": True}, ("detection",))
     yield Variant("shorter wait for replies", scaled("request_wait", 0.5), ("search",))

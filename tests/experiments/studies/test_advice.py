@@ -1,13 +1,16 @@
 """`advise`: the variants that it chooses, and their ranking."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import roamcast
+from roamcast.analysis.comparison.groups import RunGroup
 from roamcast.analysis.definitions.reasons import PARTS
 from roamcast.experiments.studies import advice, engine, variants
 from roamcast.topologies.scenario import study
+from tests.analysis.support.summaries import samples
 from tests.support.command import here
 from tests.support.inputs.study import run_in_turn
 
@@ -83,6 +86,39 @@ def test_time_ranks_the_variants_if_nothing_was_lost(folder):
     results = roamcast.advise("tree.toml", seeds=[1])
     assert results.metric == "interruption_time"
     assert "Of the avoidable delay" in str(results)
+
+
+def test_a_chosen_metric_ranks_although_the_report_does_not_test_it(folder):
+    (folder / "calm.toml").write_text(
+        'base = "relay.toml"\nfaults = []\n[[settings]]\n[[settings]]\nnode.olsr_link_reports = true\n'
+    )
+    results = roamcast.advise("calm.toml", seeds=[1], metric="ratio_all")
+    assert "ratio_all" not in set(results.compare().differences()["key"])
+    assert results.metric == "ratio_all"
+    assert "ratio_all" in set(results.ranking.differences()["key"])
+
+
+def test_durable_subscriptions_are_tried_for_the_events_of_a_short_downtime(folder):
+    (folder / "nap.toml").write_text(
+        "run = { duration = 24, warm_up = 8, deadline = 10 }\nhosts.count = 2\n"
+        "mobility.positions = [[0, 0], [50, 0]]\nworkload.flows = { pairs = [[0, 1]], every = 0.5 }\n"
+        'faults = [{ at = 10, host = 1, action = "crash", duration = 2 }]\n'
+    )
+    results = roamcast.advise("nap.toml", seeds=[1])
+    best = results.ranking.differences().query("key == 'ratio_all'").iloc[0]
+    assert (best["and"], best["difference"] > 0) == ("durable subscriptions", True)
+    assert "durable subscriptions: workload.catch_up = true (aims at return)" in str(results)
+
+
+def test_the_parts_with_most_delay_get_their_remedies_beside_those_with_most_losses():
+    budget = {"budget_lost_return": 80, "budget_lost_radio": 1, "budget_delay_search": 9, "budget_delay_routes": 1}
+    runs = [replace(run, metrics=budget) for run in samples([0.5])]
+    assert advice.large_parts([RunGroup("", runs)]) == {"return", "search"}
+
+
+def test_a_bad_metric_is_refused_before_a_study_is_announced(tmp_path):
+    done = here("advise", "chain-5", "--metric", "repairs", cwd=tmp_path)
+    assert (done.stdout, len(done.stderr.splitlines())) == ("", 1)
 
 
 @pytest.mark.parametrize(
