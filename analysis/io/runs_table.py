@@ -12,9 +12,11 @@ from typing import Any
 
 import pyarrow as pa
 
+from roamcast.analysis.definitions.registry import BUILTIN_METRICS
 from roamcast.analysis.io import catalog
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.schema import arrow_schema, column_name
+from roamcast.migrations.tables import is_earlier
 
 # In `run_settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
 PARAMETER_PREFIX = "parameter_"
@@ -118,7 +120,10 @@ def _with_metrics(rows: Sequence[Row], runs: Sequence[RunSummary]) -> pa.Table:
     """Return the table `runs`, given each run's other columns."""
     table = _to_table(rows, arrow_schema("runs"))
     columns = dict(zip(table.column_names, table.columns, strict=True))
-    for key in dict.fromkeys(key for run in runs for key in run.metrics):
+    keys = [key for run in runs for key in run.metrics]
+    if any(is_earlier(run.marker) for run in runs):  # The later metrics are null.
+        keys += [metric.key for metric in BUILTIN_METRICS]
+    for key in dict.fromkeys(keys):
         values = [run.metrics.get(key, math.nan) for run in runs]
         columns[key] = pa.array(values, pa.float64(), from_pandas=True)
     return pa.table(columns)

@@ -109,12 +109,17 @@ def _print_worst(runs: Sequence[RunSummary], args: Arguments) -> None:
     advice = f"select one with --run {first.run_id}, or with {shlex.join([*conditions, '--seed', str(first.seed)])}"
     if args.subject not in (None, "disruption", "disruptions"):
         raise UserError(f"found {len(runs)} runs, and {args.subject} belongs to one; {advice}")
+    if warning := worst_disruptions.earlier_format_warning(runs):
+        warn(warning)
     if not (worst := worst_disruptions.find(runs, MAX_STUDY_DISRUPTIONS)):
         is_unknown = any("disruptions" in lacking_tables(run.marker) for run in runs)
         finding = "were stored without the table disruptions" if is_unknown else "had no disruption in their windows"
         print(f"The {len(runs)} runs {finding}; {advice}")
         return
-    print(f"The costliest disruptions of {len(runs)} runs:")
+    if warning:
+        print(f"Disruptions of {len(runs)} runs, by their losses at hosts that stayed up, and then by their delays:")
+    else:
+        print(f"The costliest disruptions of {len(runs)} runs:")
     for one in worst:
         [line] = sequence_text.format_disruptions([one.row], _names([one.run]))
         print_lines([f"{one.run.run_id}  {one.run}", line])

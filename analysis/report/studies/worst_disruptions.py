@@ -9,8 +9,11 @@ from roamcast.analysis.disruptions.text import costliest
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.report import sequence_text
+from roamcast.diagnostics import Diagnostic
+from roamcast.migrations.tables import version_of
 
 _COST = ("avoidable_pairs", "avoidable_delay", "lost_expected_pairs", "delayed_pairs")
+_FIRST_WITH_ROUTES = 23  # The version of the tables that added broken routes, and what was avoidable.
 
 
 class Disruption(NamedTuple):
@@ -36,6 +39,18 @@ def find(runs: Sequence[RunSummary], count: int) -> list[Disruption]:
     costs = [row | {"run": run} for run in runs for row in _read(run, ["id", "in_window", *_COST]) if row["in_window"]]
     worst = costliest(costs)[:count]
     return [Disruption(one["run"], row) for one in worst for row in _read(one["run"]) if row["id"] == one["id"]]
+
+
+def earlier_format_warning(runs: Sequence[RunSummary]) -> Diagnostic | None:
+    """Return why `find` cannot rank these runs' disruptions by their cost, if some are too old for that."""
+    earlier = [run for run in runs if version_of(run.marker) < _FIRST_WITH_ROUTES]
+    if not earlier:
+        return None
+    message = (
+        f"{len(earlier)} of {len(runs)} runs were stored by an earlier release, which did not tell what was avoidable "
+        "and had no rows for broken routes, so the losses of strategies without a tree, such as OLSR, are missing here"
+    )
+    return Diagnostic("earlier-format", "", message, "to compare strategies, sweep into another folder")
 
 
 def _read(run: RunSummary, columns: list[str] | None = None) -> list[dict[str, Any]]:
