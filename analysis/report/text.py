@@ -253,7 +253,7 @@ def format_cost(row: Mapping[str, Any]) -> str:
     """Return the lost and delayed pairs of a row of `disruptions`."""
     lost = f"{row['lost_pairs']:,} lost"
     if down := row["lost_pairs"] - row["lost_expected_pairs"]:
-        lost += f" ({down:,} at hosts that were down)"
+        lost += f" ({down:,} in or near their host's downtime)"
     return f"{lost}, {row['delayed_pairs']:,} delayed"
 
 

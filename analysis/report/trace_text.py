@@ -50,9 +50,22 @@ def format_candidates(lost: Sequence[Outcome], lost_count: int, slow: Sequence[O
         if outcomes:
             yield title
             width = max(len(outcome["event"]) for outcome in outcomes)
-            yield from (f"  {outcome['event']:<{width}}  {_describe_outcome(outcome, names)}" for outcome in outcomes)
+            for first, *others in _group_downtimes(outcomes):
+                yield f"  {first['event']:<{width}}  {_describe_outcome(first, names)}"
+                if others:
+                    yield f"  {'':<{width}}  and {len(others)} more like it"
     if not lost and not slow:
         yield "No delivery was expected."
+
+
+def _group_downtimes(outcomes: Sequence[Outcome]) -> list[list[Outcome]]:
+    """Return each outcome alone, except for those that one downtime cost one subscriber, which all read the same."""
+    groups: dict[object, list[Outcome]] = {}
+    for number, outcome in enumerate(outcomes):
+        is_down = outcome["reason"] == SUBSCRIBER_DOWN
+        key = (outcome["node"], outcome["client"], outcome["disruption"]) if is_down else number
+        groups.setdefault(key, []).append(outcome)
+    return list(groups.values())
 
 
 def with_names(detail: str, names: Names) -> str:

@@ -212,7 +212,7 @@ def test_the_costliest_disruption_is_that_with_the_most_avoidable_losses_and_the
     rows = [row("a", 90, 0, 0.0), row("b", 2, 0, 7.0), row("c", 9, 3, 0.0), row("d", 2, 2, 9.0)]
     assert costliest_disruption(rows, {1: "ann"}).splitlines() == [
         "c: host ann crashed at 8.0 s; the protocol took 500 ms",
-        "pairs: 9 lost (7 at hosts that were down), 1 delayed; 3 of the losses were avoidable",
+        "pairs: 9 lost (7 in or near their host's downtime), 1 delayed; 3 of the losses were avoidable",
     ]
     assert costliest_disruption(rows[:2], {}).endswith("pairs: 2 lost, 1 delayed; none of the losses were avoidable")
     assert costliest_disruption(rows[:1], {}) == ""

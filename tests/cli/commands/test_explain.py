@@ -101,6 +101,8 @@ def test_the_losses_of_a_host_that_was_down_are_explained(tmp_path):
     costliest = analyse_run(crashes(tmp_path)).disruptions.nlargest(1, "lost_pairs").iloc[0]
     overview = here("explain", "run", cwd=tmp_path).stdout
     assert re.search(f"lost while the host was down.*; during {costliest.id}\n", overview)
+    assert len(re.findall(f"lost while the host was down.*; during {costliest.id}\n", overview)) == 1
+    assert re.search(f"during {costliest.id}\n +and \\d+ more like it\n", overview)
     text = here("explain", "run", costliest.id, cwd=tmp_path).stdout
     assert re.search(f"(?s){costliest.host} goes down.*{costliest.host} starts again", text)
     assert f"lost at      {costliest.host} ({costliest.lost_pairs})\n" in text
