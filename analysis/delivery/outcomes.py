@@ -55,6 +55,16 @@ _COMPUTED_AT_ONCE = (
 _ROW_FIELDS = [column for column in OUTCOMES if column.name not in _COMPUTED_AT_ONCE]
 
 
+type Flow = tuple[int, int, str]  # the publisher's host, and the subscriber's host and name
+
+
+class Sequel(NamedTuple):
+    """How a flow went on after the measurement window. Times are in s."""
+
+    first_delivery: float = math.inf
+    last_publication: float = -math.inf
+
+
 @dataclass
 class EventTotals:
     """Totals over a set of events. The keys of `counts` are:
@@ -72,6 +82,7 @@ class EventTotals:
     # By row of `roaming.attachments`: the first delivery (s, or inf) and the number of duplicates.
     attachments: dict[int, tuple[float, int]] = field(default_factory=dict)
     error_times: set[float] = field(default_factory=set)  # s: unwanted deliveries, and publications lost to corruption
+    sequels: dict[Flow, Sequel] = field(default_factory=dict)
 
     @classmethod
     def merge(cls, parts: Iterable[EventTotals]) -> EventTotals:
@@ -85,6 +96,8 @@ class EventTotals:
                 total.add_sequence(incarnation, sequence)
             for row, (first, duplicates) in part.attachments.items():
                 total.add_arrivals(row, first, duplicates)
+            for flow, sequel in part.sequels.items():
+                total.add_sequel(flow, *sequel)
         return total
 
     def add_sequence(self, incarnation: tuple[int, int], sequence: SequenceCounts) -> None:
@@ -94,6 +107,10 @@ class EventTotals:
     def add_arrivals(self, row: int, first: float = math.inf, duplicates: int = 0) -> None:
         previous_first, previous_duplicates = self.attachments.get(row, (math.inf, 0))
         self.attachments[row] = min(previous_first, first), previous_duplicates + duplicates
+
+    def add_sequel(self, flow: Flow, delivered: float, published: float) -> None:
+        first_delivery, last_publication = self.sequels.get(flow, Sequel())
+        self.sequels[flow] = Sequel(min(first_delivery, delivered), max(last_publication, published))
 
 
 class EventResults(NamedTuple):
@@ -129,6 +146,8 @@ def evaluate_grouped(
         _count(state, event, subscribers, totals)
         if start <= event.published <= end:
             _count_leavers(state, event, subscribers, totals)
+        elif event.published > end:
+            _add_sequels(state, event, subscribers, totals)
         for demand in _demands(state, event, subscribers):
             rows += _outcomes(state, event, filters, demand, totals, transmissions)
         if len(rows) >= BATCH_ROWS:
@@ -164,6 +183,28 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
                     yield _Demand(since, deadline, [(client, False)])
 
 
+def _addressed(
+    state: NetworkState, event: PublishedEvent, clients: list[tuple[Client, bool]], start: float, end: float
+) -> list[tuple[Client, bool]]:
+    """Return the clients within the event's hop limit that stayed in its area from `start` to `end` (s)."""
+    if event.area is not None:
+        clients = [pair for pair in clients if state.positions.stayed_in(event.area, pair[0][0], start, end)]
+    if (near := hosts_within_limit(state, event)) is not None:
+        clients = [pair for pair in clients if pair[0][0] in near]
+    return clients
+
+
+def _add_sequels(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
+    """Note an event after the window. It has no outcomes, but shows how long a stop at the window's end lasted."""
+    published = event.published
+    for client, _ in _addressed(state, event, subscribers.expected(published, published), published, published):
+        delivered = math.inf
+        if deliveries := event.deliveries.get(client):
+            is_comparable = state.config.max_clock_offset(event.source, client[0]) != math.inf
+            delivered = max(deliveries[0].t, published) if is_comparable else published
+        totals.add_sequel((event.source, *client), delivered, published)
+
+
 def _outcomes(
     state: NetworkState,
     event: PublishedEvent,
@@ -176,11 +217,7 @@ def _outcomes(
     config = state.config
     source = event.source
     (published, deadline, expected) = demand
-    if event.area is not None:
-        start = round_time(published - config.grace)
-        expected = [pair for pair in expected if state.positions.stayed_in(event.area, pair[0][0], start, deadline)]
-    if (near := hosts_within_limit(state, event)) is not None:
-        expected = [pair for pair in expected if pair[0][0] in near]
+    expected = _addressed(state, event, expected, round_time(published - config.grace), deadline)
     if not expected:
         return
     kind = event.kind

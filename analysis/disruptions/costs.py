@@ -17,6 +17,7 @@ from roamcast.analysis.io.warehouse import read_batches
 if TYPE_CHECKING:
     import pandas as pd
 
+    from roamcast.analysis.delivery.outcomes import Flow, Sequel
     from roamcast.analysis.delivery.state import NetworkState
     from roamcast.analysis.disruptions.episodes import Episode
     from roamcast.analysis.io.run import Run
@@ -40,13 +41,15 @@ def find_costs(
     contacts: pd.DataFrame,
     state: NetworkState,
     off_tree: BroadcastTimes,
+    sequels: Mapping[Flow, Sequel],
     tables: RunTables,
 ) -> Costs:
     """Read the `outcomes`, and assign their pairs to the episodes in `cuts` or to broken routes. Raises OSError."""
     outcomes = tables.read("outcomes", COLUMNS)
     in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
-    by_outcome = assign_pairs(outcomes, cuts, run.deadline, in_flight, state.radio.hosts)
-    waits = find_waits(outcomes, state.config)
+    waits = find_waits(outcomes, sequels, state.config)
+    resumed = {wait.row: wait.resumed for wait in waits.pairs}
+    by_outcome = assign_pairs(outcomes, resumed, cuts, run.deadline, in_flight, state.radio.hosts)
     for wait in waits.pairs:
         wait.episode = by_outcome.get(wait.row)
     finder = RouteFinder(cuts, contacts, state, off_tree, in_flight)

@@ -32,6 +32,10 @@ class Interruption:
     ended: float
     waits: list[Wait] = field(default_factory=list)
 
+    def new_waits(self) -> list[Wait]:
+        """Return the waits without those that began in an earlier interruption, which a partition ended."""
+        return [wait for wait in self.waits if not wait.interrupted or wait.interrupted[0][0] >= self.began]
+
 
 def find_interruptions(
     waits: Sequence[Wait], contacts: pd.DataFrame | None, clients: Collection[int]
@@ -53,11 +57,12 @@ def interruption_table(interruptions: Iterable[Interruption], radio_known: bool)
     rows = []
     for one in interruptions:
         first = one.waits[0]
-        delayed = sum(wait.in_time for wait in one.waits)
+        counted = one.new_waits()
+        delayed = sum(wait.in_time for wait in counted)
         seconds = round(one.ended - one.began, 6) if radio_known else math.nan
         disruption = next((wait.episode.id for wait in one.waits if wait.episode), None)
         times = one.began, one.ended, seconds, first.resolution
-        rows.append((first.source, first.node, first.client, *times, len(one.waits) - delayed, delayed, disruption))
+        rows.append((first.source, first.node, first.client, *times, len(counted) - delayed, delayed, disruption))
     return pd.DataFrame(rows, columns=arrow_schema("interruptions").names[:-1]).assign(in_window=True)
 
 

@@ -1,7 +1,7 @@
 """Assigns pairs to the episodes that parted their hosts. This shows coincidence in time, and is no proof of cause."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -9,6 +9,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.definitions.reasons import SUBSCRIBER_DOWN
 from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.host_sets import HostSet, as_mask
 
@@ -27,12 +28,15 @@ class _Division(NamedTuple):
 class _Pairs:
     """The columns of some outcomes, in order of publication. A pair is known by its row here."""
 
-    def __init__(self, outcomes: pa.Table, deadline: float, host_count: int) -> None:
+    def __init__(self, outcomes: pa.Table, resumed: Mapping[int, float], deadline: float, host_count: int) -> None:
         self.order = pc.sort_indices(outcomes["published"]).to_numpy()
         self.published = self._column(outcomes, "published")
-        self.in_time = self._column(outcomes, "in_time")
-        self.subscriber_up = self._column(outcomes, "subscriber_up")
-        self.waited_until = np.where(self.in_time, self._column(outcomes, "delivered"), self.published + deadline)
+        flow_resumed = np.full(len(outcomes), np.inf)
+        flow_resumed[list(resumed)] = list(resumed.values())
+        given_up = np.minimum(flow_resumed[self.order], self.published + deadline)
+        self.waited_until = np.where(self._column(outcomes, "in_time"), self._column(outcomes, "delivered"), given_up)
+        is_lost_to_fall = pc.is_in(outcomes["reason"].cast("string"), pa.array([SUBSCRIBER_DOWN]))
+        self._is_lost_to_fall = is_lost_to_fall.to_numpy()[self.order]
         self._source = self._column(outcomes, "source")
         self._node = self._column(outcomes, "node")
         self._deadline = deadline
@@ -48,9 +52,8 @@ class _Pairs:
         return slice(first, end)
 
     def lost_at_fallen(self, episode: Episode, rows: slice) -> np.ndarray:
-        """Return for these rows whether they were lost at the host whose downtime the episode is."""
-        is_lost_while_down = ~self.in_time[rows] & ~self.subscriber_up[rows]
-        return np.asarray(is_lost_while_down & (self._node[rows] == episode.host) & (episode.kind == "host"))
+        """Return for these rows whether they were lost because of the downtime that the episode is."""
+        return np.asarray(self._is_lost_to_fall[rows] & (self._node[rows] == episode.host) & (episode.kind == "host"))
 
     def parted_by(self, division: _Division) -> np.ndarray:
         """Return the rows that still waited for their event, with their two hosts on different sides."""
@@ -64,14 +67,20 @@ class _Pairs:
 
 
 def assign_pairs(
-    outcomes: pa.Table, episodes: Sequence[Episode], deadline: float, in_flight: float, host_count: int
+    outcomes: pa.Table,
+    resumed: Mapping[int, float],
+    episodes: Sequence[Episode],
+    deadline: float,
+    in_flight: float,
+    host_count: int,
 ) -> dict[int, Episode]:
     """Return the episode of each row of the outcomes that one caught. Times are in s.
 
-    An episode catches a pair if it parted its hosts within `in_flight`, or if it took the subscriber down before the
-    event came. Of several that caught it, that which parted them longest counts, and in a tie the oldest.
+    An episode catches a pair if it parted its hosts within `in_flight`, or if it is the subscriber's downtime and that
+    is the reason of the loss. Of several that caught it, that which parted them longest counts, and in a tie the
+    oldest. For a lost pair, only the time until its flow `resumed` counts, which is given by row.
     """
-    pairs = _Pairs(outcomes, deadline, host_count)
+    pairs = _Pairs(outcomes, resumed, deadline, host_count)
     longest_episode = np.full(len(pairs.order), _NO_EPISODE)
     longest_seconds = np.full(len(pairs.order), -1.0)
     for index, episode in enumerate(episodes):

@@ -153,13 +153,15 @@ def _end_of(waits: Sequence[Wait]) -> float:
 def _interrupted(waits: Sequence[Wait], since: float | None) -> list[Span]:
     """Return the times in which these pairs waited with a radio path, until service resumed.
 
-    If a path had existed `since` an earlier time (s), the time until the first of them counts too.
+    If a path had existed `since` an earlier time (s), the time from then until a flow's first wait counts too, unless
+    the flow was served meanwhile.
     """
     spans = sorted(span for wait in waits for span in wait.interrupted)
     if not spans:
         return []
     if since is not None:
-        spans.append((since, spans[0][0]))
+        unserved = [wait.interrupted[0][0] for wait in waits if wait.interrupted and wait.last_served < since]
+        spans.append((since, min(unserved, default=since)))
     end = _end_of(waits)
     return [(start, min(stop, end)) for start, stop in spans if start < end]
 
@@ -178,7 +180,8 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     broke = episode.broke
     is_without_tree = row["without_tree"]
     columns: Row = {}
-    spans = [(broke, end)] if episode.kind == "route" else times_with_path(episode.gaps, end)
+    is_route = episode.kind == "route"
+    spans = _interrupted(waits, since=broke) if is_route else times_with_path(episode.gaps, end)
     relayed = [wait for wait in waits if wait.due < end and not episode.is_return_of(wait)]
     if is_without_tree and episode.kind == "host" and relayed:
         spans += _interrupted(relayed, since=None if any(gap.lost_link for gap in episode.gaps) else broke)
@@ -188,7 +191,9 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     served = max([end, *(stop for _, stop in spans)])
     columns["seconds"] = round(served - broke, 6)
     with_path = covered(spans, broke, served)
-    columns["no_path_seconds"] = _rest(served - broke, with_path)
+    # Traffic may flow before and between the waits. That time belongs neither to physics nor to the protocol.
+    stopped = [(broke, broke if is_route else end), *spans, *((wait.published, wait.until) for wait in waits)]
+    columns["no_path_seconds"] = _rest(covered(stopped, broke, served), with_path)
     if waits or with_path or not is_without_tree:
         columns["protocol_seconds"] = with_path
 

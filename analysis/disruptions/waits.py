@@ -5,6 +5,7 @@ delay of its flow, which also cancels a constant offset between two clocks.
 """
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -12,6 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from roamcast.analysis.definitions.reasons import is_decided
+from roamcast.analysis.delivery.outcomes import Flow, Sequel
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
@@ -65,7 +67,7 @@ class Waits(NamedTuple):
     resolutions: np.ndarray  # of all flows
 
 
-def find_waits(outcomes: pa.Table, config: MeasurementConfig) -> Waits:
+def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> Waits:
     """Return the waits among a whole run's `outcomes`, of which it needs the COLUMNS."""
     numbered = outcomes.select(COLUMNS).append_column("row", pa.array(np.arange(len(outcomes))))
     pairs = numbered.filter(is_decided()).to_pandas(strings_to_categorical=True)
@@ -76,7 +78,7 @@ def find_waits(outcomes: pa.Table, config: MeasurementConfig) -> Waits:
     has_waited = ~pairs["in_time"] | (pairs["held_up"] > 0)
     pairs["last_served"] = pairs["published"].mask(has_waited, -math.inf).groupby(pairs["flow"]).cummax()
     pairs["last_event"] = pairs["event"].mask(has_waited).groupby(pairs["flow"]).ffill()
-    _add_ends(pairs, config)
+    _add_ends(pairs, sequels, config)
 
     waited = pairs[has_waited]
     waited = waited.assign(reason=waited["reason"].astype(object).where(~waited["in_time"], None))
@@ -100,7 +102,7 @@ def _add_delays(pairs: pd.DataFrame, radio_known: bool) -> None:
     pairs["is_avoidable"] = (avoidable_delay > HELD_UP) | (~pairs["in_time"] & is_within_bound)
 
 
-def _add_ends(pairs: pd.DataFrame, config: MeasurementConfig) -> None:
+def _add_ends(pairs: pd.DataFrame, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> None:
     """A wait ends with the flow's next delivery or the deadline, or else when the flow would have gone on."""
     times = pairs.groupby("flow")["published"]
     last_published = times.transform("max")
@@ -108,7 +110,10 @@ def _add_ends(pairs: pd.DataFrame, config: MeasurementConfig) -> None:
     # Where the clocks may be any time apart, the latency is unknown, and only the publisher's clock counts.
     timely = pairs["published"] + pairs["latency"].fillna(0.0)
     arrived = timely.where(pairs["in_time"], pairs["delivered"]).fillna(math.inf).round(6)
-    pairs["resumed"] = arrived[::-1].groupby(pairs["flow"]).cummin()
-    flow_ended = (last_published + pairs["resolution"]).fillna(math.inf)
+    flows = iter_rows(pairs.drop_duplicates("flow"), "source", "node", "client")
+    by_flow = np.array([sequels.get(flow, Sequel()) for flow in flows], float).reshape(-1, 2)
+    delivered_later, published_later = by_flow[pairs["flow"].to_numpy(int)].T
+    pairs["resumed"] = np.minimum(arrived[::-1].groupby(pairs["flow"]).cummin()[::-1], delivered_later.round(6))
+    flow_ended = (np.maximum(last_published, published_later) + pairs["resolution"]).fillna(math.inf)
     deadline = np.minimum(pairs["published"] + config.deadline, config.ended)
     pairs["until"] = np.minimum(pairs["resumed"].mask(np.isinf(pairs["resumed"]), flow_ended), deadline).round(6)

@@ -169,7 +169,7 @@ def build_result(
     suspended = modes.suspensions(records, spans.uptime)
     off_tree = modes.BroadcastTimes(broker_uptime if run.treeless else suspended)
     contacts = without_hosts(spans.contacts, network.outsiders.bystanders)
-    costs = find_costs(run, network.disruptions, contacts, network.state, off_tree, tables)
+    costs = find_costs(run, network.disruptions, contacts, network.state, off_tree, totals.sequels, tables)
     disruptions, moves, activities = _disruptions(network, costs, totals, off_tree, tables)
     interruptions = interruption_table(costs.interruptions, run.radio_known)
     tables.write("interruptions", interruptions)

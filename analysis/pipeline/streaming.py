@@ -175,7 +175,7 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
-        waits = find_waits(outcomes, self._config)
+        waits = find_waits(outcomes, totals.sequels, self._config)
         found = find_interruptions(waits.pairs, self._intervals.contacts, scenario.workload.roam)
         interrupted = interruption_facts(interruption_table(found, True), waits.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree

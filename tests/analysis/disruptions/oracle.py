@@ -31,6 +31,18 @@ def rows(result, table: str, columns: str) -> list[tuple]:
     return list(zip(*result.tables.read(table, columns.split()).to_pydict().values(), strict=True))
 
 
+def deliveries(result) -> defaultdict[tuple, list[tuple]]:
+    """Return the times of publication and delivery by flow, for the measured pairs and all after the window."""
+    found = defaultdict(list)
+    for *flow, published, delivered in rows(result, "outcomes", "source node client published delivered"):
+        found[tuple(flow)] += [(published, delivered)] if delivered else []
+    publications = {event: (node, t) for event, node, t in rows(result, "published", "event node t")}
+    for event, node, client, t in rows(result, "delivered", "event node client t"):
+        source, published = publications[event]
+        found[source, node, client] += [(published, t)] if published > result.run.window[1] else []
+    return found
+
+
 def reach(start: int, edges) -> set[int]:
     found = {start}
     while more := {host for edge in edges if found.intersection(edge) for host in edge} - found:
@@ -77,6 +89,7 @@ class Oracle:
     def __init__(self, result) -> None:
         self.run = result.run
         self.clients = set(self.run.roaming)
+        self.deliveries = deliveries(result)
         self.parents = sorted(rows(result, "tree_state", "t node parent"), key=lambda row: row[0])
         self.episodes, self.spans, self.gaps, self.links = [], [], [], []
         uptime = rows(result, "uptime", "node up down")
@@ -194,10 +207,12 @@ class Oracle:
 
     def disruption_of(self, pair: dict) -> int | None:
         published = pair["published"]
-        waited_until = pair["delivered"] if pair["in_time"] else published + self.run.deadline
+        flow = self.deliveries[pair["source"], pair["node"], pair["client"]]
+        given_up = min([published + self.run.deadline, *(t for sent, t in flow if sent >= published)])
+        waited_until = pair["delivered"] if pair["in_time"] else given_up
         seconds = Counter()
         caught = set()
-        is_lost_while_down = not pair["in_time"] and not pair["subscriber_up"]
+        is_lost_while_down = pair["reason"] == "subscriber_down"
         for start, stop, index, sides in self.spans:
             is_parted = any((pair["source"] in side) != (pair["node"] in side) for side in sides)
             if start < waited_until and published <= stop and is_parted:

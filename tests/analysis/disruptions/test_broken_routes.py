@@ -54,6 +54,23 @@ def test_the_last_route_or_else_a_shortest_path_shows_which_break_it_was(tmp_pat
     assert analysed(mesh({12: None}, contacts, routes), tmp_path, "host peer broke")[0] == [broken]
 
 
+def test_the_time_in_which_traffic_flowed_after_a_break_is_not_the_protocols(tmp_path):
+    contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (4, 5, 0.0), *DETOUR]
+    log = mesh({15: None, 18: None}, contacts, {15: (0, 1, 2), 18: (0, 1, 2)})
+    found, result = analysed(log, tmp_path, "broke resumed no_path_seconds protocol_seconds")
+    assert found == [(11.5, 19.01, 0, 2.02)]
+    assert result.numbers["disruption_worst"] == 2.02
+
+
+@pytest.mark.parametrize("last_loss", [13, 15])
+def test_the_losses_after_a_partition_are_not_blamed_on_a_later_crash(tmp_path, last_loss):
+    contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (1, 2, 12.5), (0, 3, 0.0), (3, 4, 0.0), (4, 5, 0.0)]
+    log = mesh(dict.fromkeys([*range(12, last_loss + 1), *range(17, 21)]), contacts)
+    log.add(-1, 16.5, "host_down", host=2, cause="crash")
+    found, _ = analysed(log, tmp_path, "kind protocol_seconds lost_pairs")
+    assert found == [("partition", pytest.approx(last_loss + 1.01 - 12.5), last_loss - 11), ("host", None, 4)]
+
+
 def test_a_protocol_may_give_up_a_route_that_works(tmp_path):
     log = mesh({12: None}, [(0, 1, 0.0), (1, 2, 0.0), (4, 5, 0.0), *DETOUR], {11: (0, 1, 2)})
     assert analysed(log, tmp_path)[0] == [("route", "closed", "rerouted", 0, 2, 12, 13.01, 1.01, 1)]

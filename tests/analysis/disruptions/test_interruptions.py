@@ -10,7 +10,7 @@ from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation import runner
-from tests.analysis.disruptions.oracle import random_scenario, reach, rows
+from tests.analysis.disruptions.oracle import deliveries, random_scenario, reach, rows
 from tests.analysis.support.rundirs import Log
 from tests.analysis.support.streams import stream
 
@@ -32,20 +32,31 @@ def brute_force(result) -> list[tuple]:
     def delay(pair):
         return max(pair["delivered"] - (pair["bound"] or pair["published"]), 0)
 
+    def last_event(source, pairs):
+        """The scenarios' clients subscribe to kinds, and never withdraw."""
+        kinds = {pair["kind"] for pair in pairs}
+        own = [
+            (t, attributes) for node, t, attributes in rows(result, "published", "node t attributes") if node == source
+        ]
+        values = [(t, one["value"].values()) for t, attributes in own for one in attributes if one["name"] == "kind"]
+        return max(t for t, value in values if kinds & {str(one).removesuffix(".0") for one in value})
+
+    delivered = deliveries(result)
     least_of_all = min(delay(pair) for pairs in flows.values() for pair in pairs if pair["in_time"])
     found = []
     for (source, node, client), pairs in flows.items():
         delays = [delay(pair) for pair in pairs if pair["in_time"]]
         least = min(delays) if len(delays) > 1 else least_of_all
         times = [pair["published"] for pair in pairs]
-        flow_ended = max(times) + (max(times) - min(times)) / (len(times) - 1) if len(times) > 1 else math.inf
+        interval = (max(times) - min(times)) / (len(times) - 1) if len(times) > 1 else math.inf
+        flow_ended = last_event(source, pairs) + interval
         waits = []
         for pair in pairs:
             if pair["in_time"]:
                 counts = delay(pair) > least + 0.1
             else:
                 counts = pair["connected"] or (pair["delivered"] and pair["bound"])
-            later = [one["delivered"] for one in pairs if one["published"] >= pair["published"] and one["delivered"]]
+            later = [t for published, t in delivered[source, node, client] if published >= pair["published"]]
             if counts:
                 until = min(min(later, default=flow_ended), pair["published"] + result.run.deadline)
                 waits.append((pair["published"], round(until, 6), pair["in_time"]))
@@ -59,7 +70,10 @@ def brute_force(result) -> list[tuple]:
             if not own or own[-1][1] != start:
                 own.append([start, stop, set()])
             own[-1][1:] = stop, own[-1][2] | waiting
+        counted = set()
         for start, stop, waiting in own:
+            waiting -= counted
+            counted |= waiting
             delayed = sum(in_time for _, _, in_time in waiting)
             found.append((source, node, client, start, stop, len(waiting) - delayed, delayed))
     return sorted(found)
@@ -103,13 +117,30 @@ def test_losses_and_delays_in_a_row_are_one_interruption_until_the_next_delivery
 
 def test_a_partition_is_no_interruption(tmp_path):
     log = stream({12: None, 13: None, 14: 2.5, 15: None}, contacts=[(0, 2, 0.0, 12.25), (0, 2, 16.0)])
-    assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (16, 16.01, 0.01, 1, 1)]
+    assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (16, 16.01, 0.01, 0, 1)]
 
 
 def test_a_slow_flow_is_not_held_up_and_the_last_loss_ends_with_the_flow(tmp_path):
     found, result = analysed(stream({20: None}, latency=0.5), tmp_path)
     assert found == [(20, 21, 1, 1, 0)]
     assert result.budget["delayed_pairs"].sum() == 0
+
+
+@pytest.mark.parametrize(("delivered", "ended"), [({38: 38.25, 39: 39.01}, 38.25), ({}, 39.5)])
+def test_a_stop_at_the_windows_end_lasts_as_long_as_the_later_events_show(tmp_path, delivered, ended):
+    log = stream({})
+    for number, t in enumerate([34.5, 36, 37, 38, 39], 12):
+        log.publish(0, float(t), f"0.1.{number}", {})
+        if t in delivered:
+            log.deliver(2, delivered[t], f"0.1.{number}", 1, float(t))
+    found, result = analysed(log, tmp_path)
+    assert result.run.window[1] == 35
+    assert found == [(34.5, ended, ended - 34.5, 1, 0)]
+
+
+def test_a_pair_counts_once_although_a_partition_splits_its_wait(tmp_path):
+    log = stream({12: None, 13: None}, contacts=[(0, 2, 0.0, 12.25), (0, 2, 12.5)])
+    assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (12.5, 14.01, 1.51, 1, 0)]
 
 
 def test_what_was_not_measured_is_not_zero(tmp_path):

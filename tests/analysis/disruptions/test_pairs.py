@@ -15,12 +15,12 @@ def cut(broke, *gaps, kind="link", host=1):
 
 
 def pair(published, node=1, delivered=None, up=True):
-    state = {"in_time": delivered is not None, "subscriber_up": up, "node_down": not up, "disruption": None}
+    state = {"in_time": delivered is not None, "reason": "not_forwarded" if up else "subscriber_down"}
     return {"published": published, "source": 0, "node": node, "delivered": delivered or 99.0, **state}
 
 
-def assigned(episodes, *pairs, in_flight=1.0):
-    found = assign_pairs(pa.Table.from_pylist(list(pairs)), episodes, 10.0, in_flight, 4)
+def assigned(episodes, *pairs, in_flight=1.0, resumed=()):
+    found = assign_pairs(pa.Table.from_pylist(list(pairs)), dict(resumed), episodes, 10.0, in_flight, 4)
     return [episodes.index(found[row]) if row in found else None for row in range(len(pairs))]
 
 
@@ -49,6 +49,13 @@ def test_an_event_may_be_in_flight_for_longer():
 def test_a_crash_also_catches_the_older_pairs_that_its_own_host_lost(kind, episodes):
     pairs = [pair(15.0, up=False), pair(15.0), pair(15.0, node=2, up=False), pair(9.0, up=False)]
     assert assigned([cut(20.0, (25.0, 1, 2), kind=kind)], *pairs) == episodes
+
+
+def test_no_episode_catches_a_loss_after_its_flow_has_resumed():
+    episodes = [cut(15.0, (19.25, 1)), cut(20.0, (28.0, 1), kind="host")]
+    pairs = [pair(19.0), pair(19.5), pair(19.875)]
+    assert assigned(episodes, *pairs) == [1, 1, 1]
+    assert assigned(episodes, *pairs, resumed={0: 19.75, 1: 19.75, 2: 29.0}) == [0, None, 1]
 
 
 def test_the_episode_that_parted_a_pair_longest_counts_it_and_in_a_tie_the_oldest():

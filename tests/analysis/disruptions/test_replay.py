@@ -24,12 +24,15 @@ def test_the_episodes_and_their_pairs_agree_with_brute_force(tmp_path, seed):
     assert len(cuts) >= 8
     for row, expected in zip(cuts, oracle.episodes, strict=True):
         protocol_seconds = row["protocol_seconds"] or 0.0
-        assert row["no_path_seconds"] + protocol_seconds == pytest.approx(row["seconds"])
+        flowing = row["seconds"] - row["no_path_seconds"] - protocol_seconds
+        assert flowing >= -1e-5
         found = row | {"protocol_seconds": protocol_seconds}
         if row["id"] in lengthened and (row["kind"] in ("host", "startup") or row["search_seconds"] is None):
             for key in expected.keys() & {"seconds", "protocol_seconds"}:
                 assert found[key] >= expected[key] - 1e-5
                 found[key] = expected[key]
+        else:
+            assert flowing == pytest.approx(0, abs=1e-5)
         assert {key: found[key] for key in expected} == pytest.approx(expected, abs=1e-5), row["id"]
 
     for pair, number in zip(pairs, caught, strict=True):
