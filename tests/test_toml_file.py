@@ -91,3 +91,32 @@ def test_a_key_is_added_to_a_file_from_windows(tmp_path):
     keyfile.add(path)
     assert [key.number for key in keyfile.read(path).keys] == [4, 5]
     assert COMMENT in path.read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("range = 150m", "without its unit"),
+        ("range = 1.5 km", "without its unit"),
+        ("every = 0,5", "write a decimal point"),
+        ("every = .5", "digit before the point"),
+        ("area = (400, 400)", "square brackets"),
+        ("standard = 802.11g", "text needs quotes"),
+        ("range: 150", "write = between"),
+    ],
+)
+def test_a_syntax_error_shows_its_line_and_what_to_write(tmp_path, line, advice):
+    with pytest.raises(toml_file.TomlError) as caught:
+        toml_file.read(saved(tmp_path, f"a = 1\n{line}\nb = 2\n".encode()))
+    assert f"`{line}`" in str(caught.value)
+    assert advice in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["secret = hunter2", "node = { secret = hunter2 }", 'secret = """\nhunter2\\q"""', f"4 = hunter2{'ab' * 32}"],
+)
+def test_a_line_with_a_secret_is_not_shown(tmp_path, text):
+    with pytest.raises(toml_file.TomlError) as caught:
+        toml_file.read(saved(tmp_path, text.encode()))
+    assert "hunter2" not in str(caught.value)

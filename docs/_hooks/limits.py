@@ -7,7 +7,7 @@ from roamcast.field import logs
 from roamcast.mobility import contacts
 from roamcast.mobility.io import jsonfile, samples, textfile, xmlfile
 from roamcast.mobility.io.contacts import common
-from roamcast.mobility.io.tables import delimited
+from roamcast.mobility.io.tables import delimited, workbook
 from roamcast.mobility.models import model, waypoint
 from roamcast.mobility.obstacles import feature
 from roamcast.node.host.keys import keyfile
@@ -71,6 +71,8 @@ LIMITS = {
         "rows of a publication log": publications.MAX_ROWS,
         "columns": delimited.MAX_COLUMNS,
         "characters of a row": delimited.MAX_ROW,
+        "MiB of an unpacked workbook": workbook.MAX_BYTES // MIB,
+        "cells of a workbook's sheet": workbook.MAX_CELLS,
     },
     "field test": {"id of a device": logs.MAX_NODE_ID},
 }

@@ -26,7 +26,6 @@ from roamcast.analysis.io import schema as columns
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
 from roamcast.emulation.middleware import mqtt, zenoh
-from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
@@ -40,6 +39,7 @@ from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.scenario.schema.middleware import Middleware
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Static, Trace
+from roamcast.topologies.scenario.schema.radio import LinksOptions
 
 DOCS = Path(__file__).resolve().parents[1]
 TABLE_DIAGRAM = DOCS / "reference/table-joins.svg"
@@ -58,7 +58,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[radio] with log_distance": radio.LogDistanceRadio,
     "[radio] with two_ray_ground": radio.TwoRayGroundRadio,
     "[[radio.links]]": radio.RadioLink,
-    "[radio.links_options]": TableOptions,
+    "[radio.links_options]": LinksOptions,
     "[radio.obstacles]": obstacles.Obstacles,
     "[[radio.obstacles.kinds]]": obstacles.ObstacleKind,
     "[workload]": workload.Workload,

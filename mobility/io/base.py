@@ -11,7 +11,7 @@ from typing import Literal
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.io.options import Options
-from roamcast.mobility.io.textfile import Truncated, open_bytes
+from roamcast.mobility.io.textfile import Truncated, encoding_of, open_bytes
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
@@ -32,10 +32,11 @@ class Head:
     """The first 64 KiB of a file, unpacked, for recognizing its format. Raises TraceError."""
 
     def __init__(self, path: Path) -> None:
+        self.path = path
         with open_bytes(path) as stream:
             self.data = stream.read(HEAD_BYTES)
         self.cut = len(self.data) == HEAD_BYTES  # the last line may be incomplete
-        self.text = re.sub(r"\r\n?", "\n", self.data.decode("utf-8-sig", errors="replace"))
+        self.text = re.sub(r"\r\n?", "\n", self.data.decode(encoding_of(self.data), errors="replace"))
 
     @cached_property
     def lines(self) -> list[str]:
@@ -92,6 +93,12 @@ class Source:
         """Add a warning with one of `diagnostics.TRACE_CODES`. Only the first of each code is kept."""
         if all(warning.code != code for warning in self.warnings):
             self.warnings.append(Diagnostic(code, self.path.name, message, hint))
+
+    def guess(self, reading: str, hint: str) -> None:
+        """Warn of a reading that moves a time, a position or a host. `hint` says how to settle it."""
+        warning = Diagnostic("guessed-reading", self.path.name, reading, hint)
+        if warning not in self.warnings:
+            self.warnings.append(warning)
 
     def accept_truncation(self, error: Truncated) -> None:
         """Report a file that breaks off, as after a flat battery or an interrupted simulation."""
@@ -152,7 +159,8 @@ class Format:
     capabilities: Capabilities = field(default_factory=Capabilities)
     options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them
     lists_present: bool = False  # each timestep lists all hosts that exist
-    folder: bool = False  # a trace may be a folder with a file per host
+    folder: bool = False  # a trace may be a folder with a file per host, or with the parts of a table
+    is_general: bool = False  # it yields to the format of a particular tool that also fits a file
     side_files: Callable[[Path], Iterable[Path | None]] | None = None  # files that `read` looks for next to a trace
 
     def takes(self, option: str) -> bool:

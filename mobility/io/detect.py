@@ -6,13 +6,14 @@ The name only decides between formats that the content allows. A table that coul
 import os
 from collections.abc import Iterable
 from contextlib import suppress
-from itertools import islice
 from pathlib import Path
 
 from roamcast.mobility.io import lookalikes
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.registry import FORMATS
-from roamcast.mobility.io.textfile import MAX_HOSTS, UTF_16_MARKS, UTF_16_PROBLEM, TraceError, base_name, natural_key
+from roamcast.mobility.io.tables.containers import head_rows
+from roamcast.mobility.io.tables.table import is_value, listed
+from roamcast.mobility.io.textfile import TraceError, base_name, list_folder
 
 _GENERIC_ENDINGS = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _MAX_PROBED = 20  # files of a folder that decide its format
@@ -36,12 +37,21 @@ def format_of(path: Path | str, columns: str | None = None) -> str:
     for formats in (sure, by_name(path, possible), by_name(path, claimed)):  # the last one's reader says what is wrong
         if len(formats) == 1:
             return formats[0].name
-    if not sure and head.data.startswith(UTF_16_MARKS):
-        raise TraceError(path, None, UTF_16_PROBLEM)
+    if len(possible) == 1 and possible[0].is_general and possible[0].name != "csv":  # its reader lists the headings
+        return possible[0].name
     guess = None if sure else lookalikes.identify_file(path)
     if possible:
-        if [format.name for format in possible] == ["csv"] and not guess:
-            raise TraceError(path, None, f"found a table without known headings; {lookalikes.TABLE_HINT}")
+        first = next(iter(head_rows(head)), [])
+        seen = "" if any(map(is_value, first)) else listed(first)
+        if [format.name for format in possible] == ["csv"] and (seen or not guess):
+            found = (
+                f"looks like CSV with a header, but has the unknown headings {seen}"
+                if seen
+                else "found a table without known headings"
+            )
+            raise TraceError(path, None, f"{found}; {lookalikes.TABLE_HINT}")
+        if seen:
+            raise TraceError(path, None, f"found the unknown headings {seen}; give format = {format_choices(possible)}")
         found = f"looks like {guess[0]}, but could be something else" if guess else "could be read in several ways"
         raise TraceError(path, None, f"{found}; give format = {format_choices(possible)}")
     if guess:
@@ -78,8 +88,8 @@ def identify(path: Path, format: Format) -> tuple[str, str] | None:
 def split_folder(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
     """Return a folder's files of this format, and its other entries. Raises TraceError if no file matches."""
     matches = list[Path]()
-    others = _list_folder(folder, subfolders=True)
-    for file in _list_folder(folder):
+    others = list_folder(folder, subfolders=True)
+    for file in list_folder(folder):
         (matches if _has_ending(format, file) or format.recognize(Head(file)) is not Match.NO else others).append(file)
     if not matches:
         raise TraceError(folder, None, f"found no {format.name} file in this folder; give one with a file per host")
@@ -101,11 +111,14 @@ def resolve_link(path: Path) -> Path:
 
 def files_of(path: Path) -> list[Path]:
     """Return every file that reading a trace may depend on. Raises TraceError."""
-    return _list_folder(path) if os.path.isdir(path) else [path, *side_files(resolve_link(path))]
+    return list_folder(path) if os.path.isdir(path) else [path, *side_files(resolve_link(path))]
 
 
 def _recognize(head: Head, match: Match) -> list[Format]:
-    return [format for format in FORMATS.values() if format.recognize(head) is match]
+    formats = [format for format in FORMATS.values() if format.recognize(head) is match]
+    if match is Match.SURE and any(not format.is_general and not format.is_header for format in formats):
+        return [format for format in formats if not format.is_general]
+    return formats
 
 
 def _has_ending(format: Format, path: Path) -> bool:
@@ -116,30 +129,16 @@ def _has_ending(format: Format, path: Path) -> bool:
 
 def _folder_format(folder: Path, columns: str | None) -> str:
     found = set()
-    for file in _list_folder(folder)[:_MAX_PROBED]:
+    for file in list_folder(folder)[:_MAX_PROBED]:
         with suppress(TraceError):  # a README, for example
             found.add(format_of(file, columns))
     formats = [format for format in FORMATS.values() if format.folder]
     candidates = [format for format in formats if format.name in found]
-    if len(candidates) == 1:
-        return candidates[0].name
+    # Beside the hosts' files, a folder may hold links, or notes in a workbook or in JSON.
+    tracks = [
+        each for each in candidates if each.capabilities.motion != "contacts" and (each.write or not each.is_general)
+    ]
+    if len(chosen := tracks or candidates) == 1:
+        return chosen[0].name
     hint = f"give a trace file, or format = {format_choices(candidates or formats)} for a file per host"
     raise TraceError(folder, None, f"found a folder whose format is not clear; {hint}")
-
-
-def _list_folder(folder: Path, subfolders: bool = False) -> list[Path]:
-    """Return the visible files of a folder, or its subfolders, with node2 before node10."""
-    names = sorted(name for name, is_folder in _entries(folder).items() if name[0] != "." and is_folder == subfolders)
-    return [folder / name for name in sorted(names, key=natural_key)]
-
-
-def _entries(folder: Path) -> dict[str, bool]:
-    """Map each name in a folder to whether it is a subfolder."""
-    try:
-        with os.scandir(folder) as scan:
-            entries = {entry.name: entry.is_dir() for entry in islice(scan, MAX_HOSTS + 1)}
-    except OSError as error:
-        raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
-    if len(entries) > MAX_HOSTS:
-        raise TraceError(folder, None, f"found more than {MAX_HOSTS} files; give at most that many")
-    return entries

@@ -1,7 +1,6 @@
 """Collects and checks the rows of a link table for the readers of all formats."""
 
 import math
-import re
 from collections.abc import Sequence
 
 from roamcast.mobility.io.base import Source
@@ -9,11 +8,6 @@ from roamcast.mobility.io.samples import MAX_SAMPLES, sort_numerically
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.link_table import LinkRow, LinkTable
 from roamcast.mobility.movement import Movement
-
-
-def host_name(text: str) -> str:
-    """Return a name that a scenario accepts, also for a MAC address."""
-    return re.sub(r"[\s:]", "-", text)
 
 
 class LinkRows:

@@ -3,7 +3,8 @@
 from collections.abc import Callable
 from typing import Annotated, Any, Literal, NamedTuple
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
+from pydantic_core import PydanticCustomError
 
 SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0, "d": 86400.0}
 METERS = {"m": 1.0, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048}
@@ -14,6 +15,14 @@ Degrees = Annotated[
     tuple[Annotated[float, Field(ge=-90, le=90)], Annotated[float, Field(ge=-180, le=180)]],
     BeforeValidator(lambda value: tuple(value) if isinstance(value, list | tuple) else value),
 ]
+
+
+def _check_encoding(name: str) -> str:
+    try:
+        b"text".decode(name, "replace")
+    except LookupError, ValueError:
+        raise PydanticCustomError("hint", "{hint}", {"hint": 'expected an encoding such as "cp1252"'}) from None
+    return name
 
 
 class TableOptions(BaseModel):
@@ -33,6 +42,12 @@ class TableOptions(BaseModel):
     )
     date_order: Literal["day", "month"] | None = Field(
         None, description="which comes first in a table's dates, for those such as 01/02/2026"
+    )
+    time_format: str | None = Field(
+        None, max_length=100, description='the notation of a table\'s times, as for `strptime`, such as `"%H%M%S"`'
+    )
+    encoding: Annotated[str, AfterValidator(_check_encoding)] | None = Field(
+        None, description='the encoding of a table, such as `"cp1252"` for Windows-1252; by default UTF-8'
     )
 
     def for_table(self) -> Options:
@@ -126,5 +141,6 @@ def flags() -> list[Flag]:
     for name, schema in Options.model_json_schema()["properties"].items():
         value = schema.get("anyOf", [schema])[0]
         choices = [value["const"]] if "const" in value else value.get("enum")
-        result.append(Flag(name, types[value["type"]], choices, value.get("maxItems"), schema["description"]))
+        help = schema["description"].replace("%", "%%")
+        result.append(Flag(name, types[value["type"]], choices, value.get("maxItems"), help))
     return result

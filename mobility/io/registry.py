@@ -7,8 +7,8 @@ from roamcast.mobility.io import (
     tables,
 )
 from roamcast.mobility.io.base import Format
-from roamcast.mobility.io.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
-from roamcast.mobility.io.simulators import core, emane, exports, mininet, ns3, one, sumo
+from roamcast.mobility.io.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, meshtastic, nmea
+from roamcast.mobility.io.simulators import core, emane, exports, mininet, netanim, ns3, one, sumo
 from roamcast.mobility.io.tables import links
 
 FORMATS: dict[str, Format] = {
@@ -23,6 +23,7 @@ FORMATS: dict[str, Format] = {
         nmea.FORMAT,
         gpsd.FORMAT,
         gpsdat.FORMAT,
+        meshtastic.FORMAT,
         crawdad.KAIST,
         crawdad.CABSPOTTING,
         core.XML,
@@ -36,12 +37,15 @@ FORMATS: dict[str, Format] = {
         mininet.FORMAT,
         emane.FORMAT,
         ns3.FORMAT,
+        netanim.FORMAT,
         exports.GLOMOSIM,
         exports.WISEML,
         exports.ANSIM,
         exports.INTERVAL,
         tables.CSV,
         tables.PARQUET,
+        tables.WORKBOOK,
+        tables.JSON,
         *contacts.FORMATS,
         links.FORMAT,
     )

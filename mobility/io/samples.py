@@ -86,8 +86,8 @@ class Samples:
 
     def time_span(self) -> tuple[float, float]:
         """Return the first and the last time (s) so far, which are 0 without any sample."""
-        times = self._rows[_TIME::7]
-        return min(times, default=0.0), max(times, default=0.0)
+        times = np.frombuffer(self._rows)[_TIME::7]
+        return (float(times.min()), float(times.max())) if len(times) else (0.0, 0.0)
 
     def could_be_degrees(self) -> bool:
         """Return whether there are positions, and all are valid as longitude and latitude."""
@@ -181,7 +181,9 @@ class Samples:
         order = np.lexsort((table[:, _TIME], table[:, _HOST]))
         if ((np.diff(order) < 0) & (np.diff(table[order, _HOST]) == 0)).any():
             self._source.assume("sorted by time")
-        return np.asarray(table[order])
+        for column in table.T:  # in place, which halves the memory
+            column[:] = column[order]
+        return table
 
     def _drop_duplicates(self, table: np.ndarray) -> np.ndarray:
         """Keep one position per host and time in a sorted table."""

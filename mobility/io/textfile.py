@@ -4,15 +4,18 @@ Files are read as streams within bounds, so neither a file of gigabytes nor a sm
 gigabytes exhausts memory.
 """
 
+import codecs
 import gzip
 import io
 import lzma
 import os
 import re
 import tempfile
+import zipfile
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -30,8 +33,8 @@ XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 RATIO_EXEMPT_BYTES = 1 << 23  # bytes that may be unpacked whatever the ratio
 MAX_MAGNITUDE = 1e12  # of times (s) and coordinates (m): their sums and squares stay finite
 MAX_HOSTS = 100_000  # of a trace
-UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
-UTF_16_PROBLEM = "not a UTF-8 text file (it begins like UTF-16); save it as UTF-8"  # only tables may be UTF-16
+_UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
+_WORKBOOK_PARTS = {"xl/workbook.xml", "xl/workbook.bin", "content.xml"}  # of .xlsx, .xlsb and .ods
 _TAR = slice(257, 263)  # the magic number of a tar archive
 _BLOCK = 1 << 13  # characters that are read at a time
 # magic numbers of unsupported archives
@@ -50,6 +53,10 @@ class TraceError(RoamcastError):
 
 class FormatMismatch(TraceError):
     """A line that does not fit its format: the file may have another format."""
+
+
+class WrongEncoding(TraceError):
+    """A file whose bytes are no text in its encoding."""
 
 
 class Truncated(TraceError):
@@ -114,21 +121,26 @@ class _BoundedReader(io.RawIOBase):
         return count
 
 
-def read_lines(path: Path, *, errors: str = "strict") -> Iterator[str]:
-    """Yield the lines of a UTF-8 file without their ends (LF, CRLF or CR). gzip and xz are recognized by content.
+def encoding_of(head: bytes, stated: str | None = None) -> str:
+    """Return the encoding of a file that begins with `head`: that of its byte order mark, `stated`, or UTF-8."""
+    if head.startswith(_UTF_16_MARKS):
+        return "utf-16"
+    return "utf-8-sig" if not stated or head.startswith(codecs.BOM_UTF8) else stated
+
+
+def read_lines(path: Path, *, errors: str = "strict", encoding: str | None = None) -> Iterator[str]:
+    """Yield the lines of a text file without their ends (LF, CRLF or CR). gzip and xz are recognized by content.
 
     `errors` is as for `bytes.decode`. Raises TraceError if the file is unreadable, is not text, or exceeds the limits.
     """
-    for lines in read_blocks(path, _BLOCK, errors):
+    for lines in read_blocks(path, _BLOCK, errors, encoding):
         yield from lines
 
 
-def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[str]]:
+def read_blocks(path: Path, size: int, errors: str = "strict", encoding: str | None = None) -> Iterator[list[str]]:
     """Yield the lines of `read_lines` in lists of about `size` characters."""
     with open_bytes(path) as stream:
-        if stream.peek(2).startswith(UTF_16_MARKS):
-            raise TraceError(path, None, UTF_16_PROBLEM)
-        text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
+        text = io.TextIOWrapper(stream, encoding_of(stream.peek(3), encoding), errors, newline=None)
         count = 0
         try:
             while block := text.read(size):
@@ -138,8 +150,11 @@ def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[
                     found = f"found a line of more than {MAX_LINE >> 20} MiB"
                     raise TraceError(path, count, f"{found}; give a file with shorter lines")
                 yield lines
-        except UnicodeDecodeError:
-            raise FormatMismatch(path, None, "not a UTF-8 text file; save it as UTF-8, or give another file") from None
+        except UnicodeError:
+            numbered = enumerate(read_lines(path, errors="replace", encoding=encoding), 1) if errors == "strict" else ()
+            line = next((number for number, content in numbered if "\ufffd" in content), None)
+            problem = f"found bytes that are no text in {encoding or 'UTF-8'}; save the file as UTF-8"
+            raise WrongEncoding(path, line, problem) from None
 
 
 @contextmanager
@@ -166,13 +181,32 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
 def _decompress(path: Path, file: io.BufferedReader) -> _BoundedReader:
     head = file.peek(6)[:6]
     for magic, name in _ARCHIVES.items():
-        if head.startswith(magic):
+        if head.startswith(magic) and not _is_workbook(path):
             raise TraceError(path, None, f"packed with {name}; unpack it, or use gzip or xz")
     if head[:2] == b"\x1f\x8b":
         return _BoundedReader(path, gzip.GzipFile(fileobj=file), path.stat().st_size)
     if head == b"\xfd7zXZ\0":
         return _BoundedReader(path, _XzReader(file), path.stat().st_size)
     return _BoundedReader(path, file, None)
+
+
+def _is_workbook(path: Path) -> bool:
+    with suppress(zipfile.BadZipFile, NotImplementedError, ValueError), zipfile.ZipFile(path) as archive:
+        return not _WORKBOOK_PARTS.isdisjoint(archive.namelist())
+    return False
+
+
+def list_folder(folder: Path, subfolders: bool = False) -> list[Path]:
+    """Return the visible files of a folder, or its subfolders, with node2 before node10. Raises TraceError."""
+    try:
+        with os.scandir(folder) as scan:
+            entries = {entry.name: entry.is_dir() for entry in islice(scan, MAX_HOSTS + 1)}
+    except OSError as error:
+        raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
+    if len(entries) > MAX_HOSTS:
+        raise TraceError(folder, None, f"found more than {MAX_HOSTS} files; give at most that many")
+    names = [name for name, is_folder in entries.items() if name[0] != "." and is_folder == subfolders]
+    return [folder / name for name in sorted(names, key=natural_key)]
 
 
 def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:

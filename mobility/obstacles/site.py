@@ -12,7 +12,7 @@ import shapely
 
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Head
-from roamcast.mobility.io.textfile import TraceError, open_bytes
+from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.obstacles import geojson, osm, sumo
 from roamcast.mobility.obstacles.attenuation import Footprint, WallIndex
@@ -111,12 +111,12 @@ def _deduplicate(footprints: dict[_Key, Footprint], linear: Collection[_Key]) ->
 
 def _read_features(path: Path, origin: Origin | None) -> tuple[list[Feature], bool, bool]:
     """Return the features, whether their tags tell buildings from other features, and whether they come from OSM."""
-    with open_bytes(path) as stream:
-        first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
+    head = Head(path)
+    first = head.text.lstrip()[:1]
     if first not in ("<", "{"):
         found = "found neither GeoJSON nor OSM XML nor SUMO's polygons"
         raise TraceError(path, None, f"{found}; export the map in one of these formats")
-    if first == "<" and (head := Head(path)).tags and head.tags[0] in sumo.ROOTS:
+    if first == "<" and head.tags and head.tags[0] in sumo.ROOTS:
         return _collect(path, sumo.read(path, in_degrees=origin is not None)), True, "<osm-files " in head.text
     if origin is None:
         found = "found a map in degrees and a movement in meters"

@@ -11,6 +11,7 @@ TRACE_CODES: dict[str, str] = {
     "conflicting-positions": "Many records put a host in two places at once; only the first of each is used.",
     "disjoint-hosts": "No two hosts are recorded at the same time, so nobody can meet.",
     "distorted-distances": "Distances in the trace differ from distances on the ground.",
+    "guessed-reading": "A table has several readings that differ in a time, a position or a host; one was chosen.",
     "incomplete-trace": "The file breaks off, or has fewer hosts or less time than its header declares.",
     "missing-activity": "Hosts of an ns-2 file arrive or leave, but stay up because no activity file says when.",
     "no-timestamps": "A GPS track has no times, so it is replayed at walking speed.",

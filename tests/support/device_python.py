@@ -20,9 +20,7 @@ TESTS = (
     "tests/field/fleet/management",
     *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output radio status sub".split()),
 )
-TEST_PACKAGES = (
-    "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy charset-normalizer python-dateutil".split()
-)
+TEST_PACKAGES = "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy".split()
 ABSENT_PACKAGES = ("pandas", "pyarrow", "orjson", "scapy", "shapely", "pyproj")
 
 

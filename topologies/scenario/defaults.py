@@ -15,7 +15,6 @@ from pydantic import ValidationError
 
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
-from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.statistics import run_duration
 from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
@@ -28,11 +27,11 @@ from roamcast.topologies.scenario.errors import (
     options_hint,
     show,
 )
-from roamcast.topologies.scenario.groups import add_hosts, names_beside_trace, subtables
+from roamcast.topologies.scenario.groups import add_hosts, name_trace_members, names_beside_trace, subtables
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import link_table
 from roamcast.topologies.scenario.schema.mobility import kind_of
-from roamcast.topologies.scenario.schema.run import NAME
+from roamcast.topologies.scenario.schema.radio import LinksOptions
 
 type Tables = dict[str, Any]
 DEFAULT_SEEDS = 3  # hosts
@@ -80,10 +79,14 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
                 table[key] = str((path.parent / table[key]).resolve())
     explicit = set(_table(tables, "hosts"))
     problems = _complete_hosts(path, tables, read_trace)
+    group_problems = _complete_group_traces(path, tables, read_trace, has_base=not problems)
     _complete_window(run)
     link_problems = _complete_from_links(path, tables)
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
+    if group_problems:
+        problems += group_problems
+        broken |= {"groups", "hosts"}
     if link_problems:
         problems += link_problems
         broken |= {"radio", "hosts"}
@@ -171,6 +174,40 @@ def _complete_hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, 
     return []
 
 
+def _complete_group_traces(
+    path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Movement], has_base: bool
+) -> list[str]:
+    """Take a group's members from its own trace, unless given. Return any problems."""
+    problems = []
+    base = _table(tables, "mobility")
+    hosts = _table(tables, "hosts")
+    has_trace = has_base and isinstance(base.get("trace"), str) and str(base["format"]) in mobility.FORMATS
+    origin = read_trace(base).origin if has_trace else None
+    for name, group in subtables(tables.get("groups")).items():
+        table = subtables(group).get("mobility", {})
+        key = f"groups.{name}.mobility.trace"
+        if not isinstance(table.get("trace"), str):
+            continue
+        if problem := _resolve_trace(path, table, key):
+            problems.append(problem)
+            continue
+        if str(table["format"]) not in mobility.FORMATS:
+            continue  # reported by the schema
+        try:
+            trace = read_trace(table)
+        except mobility.TraceError as error:
+            problems.append(_trace_problem(path, error, key))
+            continue
+        if trace.projected:  # all traces in degrees share one plane
+            origin = origin or trace.origin
+            table.setdefault("origin", list(origin or ()))
+        if tables["mobility"] == {} and not hosts.keys() & {"count", "names"}:
+            base["positions"] = [[0.0, 0.0]]  # no host is left to follow [mobility]
+        name_trace_members(hosts, name, group, trace.names)
+        _complete_duration(_table(tables, "run"), trace, table.get("start", 0.0))
+    return problems
+
+
 def _complete_from_links(path: Path, tables: Tables) -> list[str]:
     """Let the file radio.links stand in for a missing [mobility] and [hosts]. Return any problems."""
     file = _table(tables, "radio").get("links")
@@ -182,7 +219,7 @@ def _complete_from_links(path: Path, tables: Tables) -> list[str]:
     names_hosts = kind_of(tables["mobility"]) == "none" and not hosts.keys() & {"count", "names"}
     options = None
     with suppress(ValidationError):  # the schema reports it
-        options = TableOptions.model_validate(tables["radio"].get("links_options", {}))
+        options = LinksOptions.model_validate(tables["radio"].get("links_options", {}))
     try:
         links = link_table.read(file, options)
     except mobility.TraceError as error:
@@ -201,7 +238,7 @@ def _choose_radio_model(tables: Tables, movement: mobility.Movement) -> None:
         _table(tables, "radio").setdefault("model", "log_distance")
 
 
-def _resolve_trace(path: Path, table: Tables) -> str | None:
+def _resolve_trace(path: Path, table: Tables, key: str = "mobility.trace") -> str | None:
     """Make the trace's path absolute and detect its format. Return the problem, if any."""
     name = table["trace"]
     try:
@@ -209,16 +246,16 @@ def _resolve_trace(path: Path, table: Tables) -> str | None:
         keep_link = os.path.islink(given) and side_files(given)  # side files are next to the link, not its target
         table["trace"] = str(given.parent.resolve() / given.name if keep_link else given.resolve())
     except mobility.TraceError as error:
-        return f"{path}: mobility.trace: {error}"
+        return f"{path}: {key}: {error}"
     except OSError, RuntimeError, ValueError:  # a symlink loop, too long a name, or a NUL byte
-        return format_problem(path, "mobility.trace", show(table["trace"]), "expected the name of a file")
+        return format_problem(path, key, show(table["trace"]), "expected the name of a file")
     if "format" in table:
         return None
     table["format"] = "bonnmotion"  # so that the schema does not report it as missing too
     if not name or (not os.path.exists(table["trace"]) and not by_name(given, mobility.FORMATS.values())):
         return format_problem(
             path,
-            "mobility.trace",
+            key,
             f"{show(name)}, which is not a file",
             "give the path of a trace, relative to the scenario",
         )
@@ -226,23 +263,23 @@ def _resolve_trace(path: Path, table: Tables) -> str | None:
         columns = table.get("columns")
         table["format"] = mobility.format_of(table["trace"], columns if isinstance(columns, str) else None)
     except mobility.TraceError as error:
-        return _trace_problem(path, error)
+        return _trace_problem(path, error, key)
     return None
 
 
-def _trace_problem(path: Path, error: mobility.TraceError) -> str:
+def _trace_problem(path: Path, error: mobility.TraceError, key: str = "mobility.trace") -> str:
     missing = error.problem.startswith("no such file")
-    return f"{path}: mobility.trace: {error}{'; the path is relative to the scenario' if missing else ''}"
+    return f"{path}: {key}: {error}{'; the path is relative to the scenario' if missing else ''}"
 
 
 def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
-    """Set hosts.names if the trace has valid names, and hosts.count otherwise."""
+    """Set hosts.names to the names of the trace, or hosts.count if these are the ids."""
     if type(count) is not int or "names" in hosts:
         return
     names = names_beside_trace(hosts, trace.names, count)[:count]
     if 0 < count == len(names):
         hosts.pop("count", None)
-        if names == [str(k) for k in range(count)] or not all(re.match(NAME, name) for name in names):
+        if names == [str(k) for k in range(count)]:
             hosts["count"] = count
         else:
             hosts["names"] = names

@@ -211,7 +211,7 @@ def _hint(kind: str, context: Mapping[str, Any]) -> str:
         value = context[name]
         if kind == "string_pattern_mismatch":
             return "expected " + (
-                "1 to 32 letters, digits, _, . or -" if value == NAME else "a name without control characters"
+                "1 to 256 characters on one line" if value == NAME else "a name without control characters"
             )
         return text.format(f"{value:g}" if isinstance(value, float) else value)
     if kind == "literal_error":

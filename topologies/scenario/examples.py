@@ -9,7 +9,7 @@ from pathlib import Path
 from roamcast.node import schema
 from roamcast.node.schema import config
 from roamcast.topologies.scenario.errors import ScenarioError, suggest
-from roamcast.topologies.scenario.keys import PATH_KEYS, flatten
+from roamcast.topologies.scenario.keys import flatten, is_path_key
 
 FOLDER = Path(__file__).parents[1]
 
@@ -98,7 +98,7 @@ def _contents(path: Path) -> dict[str, bytes]:
     text = path.read_text(encoding="utf-8")
     needed: dict[str, bytes] = {}
     for key, value in flatten(tomllib.loads(text)):
-        if key in ("base", *PATH_KEYS) and isinstance(value, str):
+        if (key == "base" or is_path_key(key)) and isinstance(value, str):
             needed |= _contents(path.parent / value)
             text = text.replace(f'"{value}"', f'"{Path(value).name}"')  # in the text, to keep the comments
     return {path.name: text.encode()} | needed

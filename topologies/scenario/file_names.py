@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast.topologies.scenario.errors import ScenarioError, format_problem, show
-from roamcast.topologies.scenario.keys import PATH_KEYS, Tables, split_key
+from roamcast.topologies.scenario.keys import PATH_KEYS, Tables, join_key, split_key
 
 SEED = "seed"
 # This value of churn.trace means that no host goes down.
@@ -66,7 +66,8 @@ def fill(name: str, values: Mapping[str, Any]) -> str:
 
 def path_values(tables: Tables) -> Iterator[tuple[str, Tables, str]]:
     """Yield (dotted key, table, key within the table) for each value that names a file."""
-    for key in PATH_KEYS:
+    groups = tables["groups"] if isinstance(tables.get("groups"), dict) else ()
+    for key in (*PATH_KEYS, *(join_key(("groups", name, "mobility", "trace")) for name in groups)):
         *sections, last = split_key(key)
         table: Any = tables
         for section in sections:

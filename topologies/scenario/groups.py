@@ -15,7 +15,7 @@ from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.models import MODELS
 from roamcast.mobility.models.model import Area
 from roamcast.topologies.scenario.schema.groups import MAX_GROUP_SIZE, Group
-from roamcast.topologies.scenario.schema.mobility import Static, kind_of
+from roamcast.topologies.scenario.schema.mobility import Static, Trace, kind_of
 from roamcast.topologies.scenario.schema.run import Hosts
 
 type Table = dict[str, Any]
@@ -50,6 +50,25 @@ def add_hosts(hosts: Table, groups: object, explicit: set[str]) -> None:
         hosts.pop("count", None)
         is_named = "names" in hosts or names != [str(host) for host in range(len(names))]
         hosts.update({"names": names} if is_named else {"count": len(names)})
+
+
+def name_trace_members(hosts: Table, name: str, group: Table, trace_names: Sequence[str]) -> None:
+    """Add the hosts of a group's trace to an unvalidated [hosts] and to the group, unless it lists its members.
+
+    If one of their names is in use, all get the group's name in front, as in "cars:0".
+    """
+    count = hosts.get("count", 0)
+    size = group.get("count", len(trace_names))
+    if "hosts" in group or type(size) is not int or type(count) is not int or not 0 <= count <= MAX_GROUP_SIZE:
+        return
+    if not isinstance(names := hosts.get("names", list(map(str, range(count)))), list) or size > len(trace_names):
+        return  # the checks report these
+    members = list(trace_names[:size])
+    if not set(members).isdisjoint(map(str, names)):
+        members = [f"{name}:{member}" for member in members]
+    hosts.pop("count", None)
+    hosts["names"] = names + members
+    group["hosts"] = members
 
 
 def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> list[str]:
@@ -105,19 +124,26 @@ def assign_nodes(followers: Sequence[int], nodes: int) -> dict[int, int]:
     return dict(zip(followers, followers if max(followers, default=0) < nodes else range(nodes)))
 
 
-def combine(base: Movement, names: Sequence[str], hosts: Hosts, groups: Mapping[str, Group], seed: int) -> Movement:
-    """Return the movement of all hosts of a valid scenario, given the movement `base` of its [mobility].
+def combine(
+    base: Movement,
+    names: Sequence[str],
+    hosts: Hosts,
+    groups: Mapping[str, Group],
+    seed: int,
+    traced: Mapping[int, Trajectory],
+) -> Movement:
+    """Return the movement of all hosts of a valid scenario, given that of [mobility] and those of the groups' traces.
 
     If any host has a height, the hosts without one are at z = 0.
     """
     nodes = assign_nodes(followers(len(names), hosts, groups), len(base))
     if len(nodes) == len(names):
         return base.first(len(names), names)
-    paths = {host: base.trajectories[node] for host, node in nodes.items()}
+    paths = {host: base.trajectories[node] for host, node in nodes.items()} | dict(traced)
     for name, group in groups.items():
         if isinstance(group.mobility, Static):
             paths.update(zip(group.hosts, map(Trajectory.fixed, group.mobility.positions)))
-        elif group.mobility:
+        elif group.mobility and not isinstance(group.mobility, Trace):
             group_seed = Random(f"{seed}/group/{name}").getrandbits(63)
             movement = group.mobility.movement(len(group.hosts), base.duration, group_seed)
             paths.update(zip(group.hosts, movement.trajectories))

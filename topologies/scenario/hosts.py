@@ -7,6 +7,7 @@ unless `hosts.numbers` defines their meaning.
 
 import difflib
 import re
+import unicodedata
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
@@ -33,7 +34,7 @@ class Naming:
         self.names = None if names is None else list(names)
         self.count = count if names is None else len(names)
         self.numbers = numbers
-        self._ids = {name: host for host, name in reversed(list(enumerate(names or ())))}
+        self._ids = {_composed(name): host for host, name in reversed(list(enumerate(names or ())))}
         self.has_numeric_names = any(_is_number(name) and name != str(host) for name, host in self._ids.items())
 
     def host(self, value: int | str) -> int:
@@ -107,8 +108,8 @@ class Naming:
         )
 
     def _by_text(self, text: str) -> int:
-        if text in self._ids:
-            return self._ids[text]
+        if (host := self._ids.get(_composed(text))) is not None:
+            return host
         if _is_plain_id(text) and not self.has_numeric_names and self.numbers != "names":
             return self._require_unambiguous(int(text))
         if self.names is None:
@@ -152,6 +153,10 @@ def _share_last_number(parsed: list[list[int]]) -> bool:
 def _numbers_at(index: int, parsed: list[list[int]]) -> list[int | None]:
     """Return each name's number at this index, or None for a name without numbers."""
     return [numbers[index] if numbers else None for numbers in parsed]
+
+
+def _composed(name: str) -> str:
+    return unicodedata.normalize("NFC", name)  # macOS stores the accents of a file's name apart
 
 
 def _is_number(text: str) -> bool:

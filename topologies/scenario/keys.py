@@ -22,7 +22,13 @@ PATH_KEYS = (
     "mininet.topology",
     "churn.trace",
 )
+_GROUP_TRACE = re.compile(r"groups\..+\.mobility\.trace")
 _KEY_PART = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s*+(\.|\Z)""")
+
+
+def is_path_key(key: str) -> bool:
+    """Return whether a dotted key names a file."""
+    return key in PATH_KEYS or bool(_GROUP_TRACE.fullmatch(key))
 
 
 def split_key(key: str) -> list[str]:

@@ -13,12 +13,13 @@ from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
-from roamcast.topologies.scenario import defaults, examples, file_names, inheritance
+from roamcast.topologies.scenario import defaults, earlier_runs, examples, file_names, inheritance
 from roamcast.topologies.scenario.errors import InputError, ScenarioError, format_problem, from_validation, show
 from roamcast.topologies.scenario.groups import inherit_area, subtables
 from roamcast.topologies.scenario.inputs import ns2_traffic
+from roamcast.topologies.scenario.inputs.traces import read_trace
 from roamcast.topologies.scenario.keys import Tables
-from roamcast.topologies.scenario.scenario import Scenario, read_trace
+from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.aliases import Aliases
 from roamcast.topologies.scenario.schema.run import Run
 from roamcast.topologies.scenario.validation.scenario import find_obstacle_problems, find_problems
@@ -200,6 +201,7 @@ def read(path: Path) -> Tables:
             raise ScenarioError([f"{path}: not a file; give a scenario file"])
         tables = toml_file.read(path)
         upgrade_scenario_file(tables, path)
+        earlier_runs.add_guessed_keys(tables, path)
     except NewerFormatError as error:
         raise ScenarioError([str(error)]) from None
     except FileNotFoundError:

@@ -31,10 +31,10 @@ from roamcast.topologies.scenario import examples, file_names, inheritance, load
 from roamcast.topologies.scenario.errors import ScenarioError, describe_key, from_validation, show
 from roamcast.topologies.scenario.file_names import MissingFileError
 from roamcast.topologies.scenario.keys import (
-    PATH_KEYS,
     duplicate_key,
     flatten,
     has_secret,
+    is_path_key,
     split_key,
 )
 from roamcast.topologies.scenario.scenario import Scenario
@@ -255,7 +255,7 @@ def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple
         hint = f'give "" or "{secret.PLACEHOLDER}", because a study\'s table shows its values'
         raise ScenarioError.at(path, "node.secret", "a secret", hint)
     short = _short_keys(keys)
-    common = [key for key, value in points[0].items() if key in PATH_KEYS and key not in varied]
+    common = [key for key, value in points[0].items() if is_path_key(key) and key not in varied]
     labelled = []
     for label, setting in values:
         shown = {key: value for key, value in setting.items() if key not in common}
@@ -273,7 +273,7 @@ def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[d
     if not lists:
         raise ScenarioError.at(path, "grid", "nothing in it", "give a key of the scenario with a list of values")
     for key, value in lists.items():
-        if key in PATH_KEYS and isinstance(value, str):
+        if is_path_key(key) and isinstance(value, str):
             lists[key] = [value]
         elif not isinstance(value, list):
             hint = "give a list of values, [..], or move a value for all settings above [grid]"
@@ -300,7 +300,7 @@ def _expand_list(
                 path,
                 f"settings[{index}].label",
                 show(label),
-                f"expected a string of 1 to {MAX_LABEL_LENGTH} characters",
+                f"expected a string of 1 to {MAX_LABEL_LENGTH} characters, without tabs, line ends or no-break spaces",
             )
         expanded.append(
             (label, _unique_values(path, flatten({key: value for key, value in given.items() if key != "label"})))

@@ -9,7 +9,7 @@ import numpy as np
 from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
-from roamcast.mobility.io.samples import sort_numerically
+from roamcast.mobility.io.samples import MAX_NAME, sort_numerically
 from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, natural_key, read_lines
 from roamcast.mobility.io.values import number, quote
@@ -18,7 +18,7 @@ from roamcast.mobility.trajectory import ALWAYS, Trajectory
 
 MAX_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
-_NAME_UNDER_HEADING = r"(?!-?\d*\.\d+$)[\w!-~]{1,64}"  # `trace contacts` writes the names of a table of positions
+_NAME_UNDER_HEADING = rf"(?!-?\d*\.\d+$).{{1,{MAX_NAME}}}"
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARATION_PREFIX = "# roamcast "
 
@@ -70,15 +70,15 @@ class ContactParser:
 
     def add_table(self, table: Table, ups: np.ndarray, downs: np.ndarray) -> None:
         """Add a table with the hosts "a" and "b", whose contacts last from `ups` to `downs` (s)."""
-        for self.line, text in table.comments.items():
+        for self.line, text in table.container.comments.items():
             self._read_comment(text)
         self._last = float(downs.max(initial=self._last))
-        names = table.columns["a"].cells + table.columns["b"].cells
+        names = [*table.columns["a"].cells, *table.columns["b"].cells]
         first_lines = dict(zip(reversed(names), reversed([*table.lines] * 2)))
         ids = {}
         for name in dict.fromkeys(names):
             self.line = first_lines[name]
-            ids[name] = self.host(name.replace(" ", "-"), _NAME_UNDER_HEADING if table.header else NAME)
+            ids[name] = self.host(name, _NAME_UNDER_HEADING if table.header else NAME)
         a, b = np.fromiter(map(ids.__getitem__, names), float, len(names)).reshape(2, -1)
         for row in np.flatnonzero(downs < ups).tolist():
             self.line = table.lines[row]

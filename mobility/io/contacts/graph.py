@@ -16,7 +16,7 @@ from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.contacts.mesh_metrics import delivery_ratios
 from roamcast.mobility.io.jsonfile import read_json
-from roamcast.mobility.io.link_rows import LinkRows, host_name
+from roamcast.mobility.io.link_rows import LinkRows
 from roamcast.mobility.io.samples import sort_numerically
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.movement import Movement
@@ -121,7 +121,7 @@ def _name(path: Path, key: str, node: Any) -> str:
     parts = identifier if isinstance(identifier, list) else [identifier]
     if not parts or not all(type(part) in (int, str) and part != "" for part in parts):
         raise TraceError(path, None, f"{key}: found the id {reprlib.repr(identifier)}; expected a string or an integer")
-    return host_name("_".join(map(str, parts)))
+    return "_".join(map(str, parts))
 
 
 GRAPH = Format(

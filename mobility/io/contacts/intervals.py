@@ -19,7 +19,7 @@ from roamcast.mobility.io.contacts.common import (
 )
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, name_in, roles_by_heading
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, require, value_rows
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
 from roamcast.mobility.io.tables.times import TimeReader
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
@@ -76,13 +76,13 @@ def _read(source: Source, haggle: bool) -> Movement:
     table = read_table(source.path, source, replace(_KIND, has_unused_columns=haggle))
     columns = table.columns
     a, b = columns["a"].cells, columns["b"].cells
-    if a[:1] + b[:1] in (["a", "contact"], ["a", "range"]):
-        raise table.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
+    if [columns["a"].first, columns["b"].first] in (["a", "contact"], ["a", "range"]):
+        raise table.error('looks like ION\'s contact plan; give format = "ion"')
     times = TimeReader(lambda: [table])
     starts = times.moments(table, "start", zip(a, b))
     end = "end" if "end" in columns else "duration"
-    ups = require(columns["start"], starts.seconds)
-    downs = require(columns[end], times.ends(table, end, starts))
+    ups = columns["start"].require(starts.seconds)
+    downs = columns[end].require(times.ends(table, end, starts))
     if step := source.options.step:  # rounded, so that sightings 0.1 s apart touch
         ups, downs = to_microseconds(ups), to_microseconds(np.where(ups == downs, downs + step, downs))
     parser.add_table(table, ups, downs)
@@ -174,6 +174,7 @@ PLAIN = Format(
     capabilities=Capabilities(motion="contacts", names=NAME, absences="any"),
     is_header=_KIND.is_header,
     options=("step", *TABLE_OPTIONS),
+    folder=True,
 )
 HAGGLE = Format(
     name="haggle",

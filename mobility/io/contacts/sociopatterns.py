@@ -6,7 +6,7 @@ from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.contacts.common import MAX_RECORDS, ContactParser, to_microseconds
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import TIME_HEADINGS, roles_by_heading
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, require, value_rows
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
 from roamcast.mobility.io.tables.times import TimeReader
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
@@ -68,7 +68,7 @@ def _read(source: Source) -> Movement:
         source.assume(f"slots of {SLOT} s")
     table = read_table(source.path, source, _KIND)
     times = TimeReader(lambda: [table]).moments(table, "time", [None] * len(table.lines))
-    ends = require(table.columns["time"], times.seconds)
+    ends = table.columns["time"].require(times.seconds)
     parser.add_table(table, to_microseconds(ends - slot), to_microseconds(ends))  # so that slots of 0.1 s touch
     return parser.movement()
 

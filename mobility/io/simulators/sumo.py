@@ -1,26 +1,27 @@
-"""SUMO's floating car data (FCD) as XML and CSV, and traceExporter's files for OMNeT++ and Shawn.
+"""SUMO's floating car data (FCD) as XML, CSV and Parquet, and traceExporter's files for OMNeT++ and Shawn.
 
 See docs/reference/formats/simulators.md and "FCDOutput" in SUMO's manual.
 """
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from html import escape
+from pathlib import Path
 
 from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Source, Target
 from roamcast.mobility.io.samples import MAX_NAME, Samples
 from roamcast.mobility.io.simulators.common import (
     Snapshot,
     add_snapshots,
-    content_lines,
     line_error,
     numbers,
     records,
     sample_snapshots,
     sure_if,
 )
+from roamcast.mobility.io.tables.containers import Container, head_rows
 from roamcast.mobility.io.textfile import TraceError, Truncated
 from roamcast.mobility.io.values import number
 from roamcast.mobility.io.xmlfile import Element, elements
@@ -31,12 +32,20 @@ _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _BOOLEANS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _TYPES = {"DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
 _TYPES |= {f"DEFAULT_{name}TYPE": "vehicle" for name in ("VEH", "BIKE", "TAXI", "RAIL")}
+_CLOCK = re.compile(r"(?:(\d{1,6}):)?(\d{1,6}):(\d\d):(\d\d(?:\.\d+)?)")  # [days:]hours:minutes:seconds
 type Reader = Callable[[Source], Iterator[Snapshot]]
 
 
 def _host_name(kinds: dict[str, str], kind: str, name: str) -> str:
     """Return "person:ID" for a person whose id a vehicle already has, and vice versa. `kinds` records the owners."""
     return name if kinds.setdefault(name, kind) == kind else f"{kind}:{name}"
+
+
+def _time(path: Path, line: int, word: str) -> float:
+    """Parse seconds, or a time as --human-readable-time writes it."""
+    if clock := _CLOCK.fullmatch(word):
+        return sum(float(part) * unit for part, unit in zip(clock.groups("0"), (86400, 3600, 60, 1)))
+    return number(path, line, word)
 
 
 def _point(element: Element) -> list[float]:
@@ -52,33 +61,41 @@ def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
         if element.tag == "timestep":
             if step:
                 yield step
-            step = Snapshot(path, element.line, element.number("time")) if opens else None
+            step = Snapshot(path, element.line, _time(path, element.line, element.require("time"))) if opens else None
         elif opens and element.tag == "container":
             source.count("container records skipped")
         elif opens and step and element.tag in _KINDS:
             step.add(element.line, _host_name(owners, element.tag, element.require("id")), _point(element))
 
 
+def _tagged(headings: Sequence[str]) -> list[str]:
+    """Return the headings with the tags that `--output.column-header plain` leaves out."""
+    is_plain = list(headings[:4]) == ["time", "id", "x", "y"] and "type" in headings and {"lane", "edge"} & {*headings}
+    return ["timestep_time", *(f"vehicle_{name}" for name in headings[1:])] if is_plain else list(headings)
+
+
+def _is_header(cells: Sequence[str]) -> bool:
+    return len(cells) > 1 and _tagged(cells)[0] == "timestep_time"
+
+
 def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
     path = source.path
-    rows = content_lines(path)
+    rows = Container(source, _is_header).rows(path)
     owners = dict[str, str]()
     step = None
-    line, header = next(rows, (1, ""))
-    separator = ";" if ";" in header else ","
-    columns = header.split(separator)
+    line, header = next(rows, (1, ()))
+    columns = _tagged(header)
     kinds = [kind for kind in _KINDS if {"timestep_time", f"{kind}_id", f"{kind}_x", f"{kind}_y"} <= set(columns)]
     if not kinds:
         raise line_error(path, line, _HEADER)
     if len(set(columns)) < len(columns):
         raise TraceError(path, line, "found two columns with the same name; keep one")
-    for line, text in rows:
-        cells = text.split(separator)
+    for line, cells in rows:
         if len(cells) != len(columns):
             error = Truncated if len(cells) < len(columns) and next(rows, None) is None else TraceError
             raise error(path, line, f"found {len(cells)} columns instead of {len(columns)}; give complete rows")
         row = dict(zip(columns, cells))
-        time = number(path, line, row["timestep_time"])
+        time = _time(path, line, row["timestep_time"])
         if step is None or time != step.time:
             if step:
                 yield step
@@ -105,7 +122,7 @@ def _kind(row: dict[str, str], kind: str) -> str:
         return kind
     if row.get(f"{kind}_lane"):
         return "vehicle"
-    return kind
+    return "person" if row.get(f"{kind}_edge") else kind
 
 
 def _shawn_snapshots(source: Source) -> Iterator[Snapshot]:
@@ -218,9 +235,9 @@ FCD = Format(
 FCD_CSV = replace(
     FCD,
     name="fcd-csv",
-    title="SUMO's floating car data (FCD, CSV)",
+    title="SUMO's floating car data (FCD, CSV or Parquet)",
     endings=(".fcd.csv",),
-    recognize=lambda head: sure_if(head.lines and re.match("timestep_time[;,]", head.lines[0])),
+    recognize=lambda head: sure_if(any(map(_is_header, head_rows(head, _is_header)[:1]))),
     read=partial(_read, _csv_snapshots),
     write=_write_csv,
     capabilities=replace(FCD.capabilities, names=rf"[\w.:#/-]{{1,{MAX_NAME}}}", degrees="never"),

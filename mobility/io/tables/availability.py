@@ -19,13 +19,14 @@ from typing import NamedTuple
 
 import numpy as np
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.tables.column import is_numeric
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, roles_by_heading
-from roamcast.mobility.io.tables.table import FREE_TEXT, SKIPPED, Kind, Table, read_table, require
-from roamcast.mobility.io.tables.times import TimeReader, Times
+from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, Table, read_table
+from roamcast.mobility.io.tables.times import CLOCK, DAY, PERIOD_ROLES, TimeReader, Times
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
 
@@ -33,10 +34,10 @@ _ROLES = roles_by_heading(
     {
         "time": f"{TIME_HEADINGS} eventtime",
         "date": DATE_HEADINGS,
-        "node": f"nodenum machine machineid server serverid peer peerid station {HOST_HEADINGS}",
+        "node": f"nodenum machine machineid server serverid peer peerid {HOST_HEADINGS}",
         "state": "state status updown eventtype event action type available alive",
-        "start": "start starttime eventstarttime started startedat startdate begin since from",
-        "end": "end endtime eventendtime eventstoptime ended endedat enddate stop stoptime until to",
+        "start": "start starttime eventstarttime started startedat begin since from",
+        "end": "end endtime eventendtime eventstoptime ended endedat stop stoptime until to",
         "duration": "duration length",
         "down": "down downat offline leave left disconnected failed failedat failure failuretime failurestart "
         "faultstart outagestart probstarted sessionend",
@@ -59,6 +60,9 @@ _DOWN = (
     "remove disconnected faultstart"
 )
 _IS_UP = dict.fromkeys(_UP.split(), True) | dict.fromkeys(_DOWN.split(), False)
+# Beside a period, these words say how an outage has ended, and only the next ones are states beyond doubt.
+_RESOLUTIONS = ("recovered", "restored", "resolved", "repaired", "fixed")
+_PLAIN_STATES = "up down 1 0 true false on off online offline available unavailable alive dead".split()
 # These states are events, so a host that was up has restarted.
 _BOOTS = ("boot", "start", "started")
 # A host that boots without a shutdown was down for this many seconds. The log does not say, so the outage is short.
@@ -84,7 +88,9 @@ class Availability(NamedTuple):
     first: float  # the earliest time in the table
     last: float
     is_dated: bool  # whether times are those of a calendar or a clock, whose zero is arbitrary
+    is_clock: bool  # whether they are times of day
     notes: list[str]  # assumptions, for the summary
+    warnings: list[Diagnostic]
 
 
 def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
@@ -117,15 +123,20 @@ def _infer_headings(cells: Sequence[str]) -> list[str]:
     return headings
 
 
-_KIND = Kind(
-    roles=_ROLES, select=_select, missing="for a host and its times", hint=_COLUMNS_HINT, infer=_infer_headings
+KIND = Kind(
+    roles=_ROLES,
+    select=_select,
+    missing="for a host and its times",
+    hint=_COLUMNS_HINT,
+    infer=_infer_headings,
+    optional=("end", "duration", "down", "up"),
 )
 
 
 def read(path: Path, options: Options) -> Availability:
     """Read an availability trace with the options for tables. Raises TraceError."""
     source = Source(path, (path,), options)
-    table = read_table(path, source, _KIND)
+    table = read_table(path, source, KIND)
     if not table.lines:
         raise TraceError(path, None, "found no session; add rows below the header")
     rows_by_host: dict[str, list[int]] = {}
@@ -134,7 +145,7 @@ def read(path: Path, options: Options) -> Availability:
     sessions = {}
     if "time" in table.columns:
         times = TimeReader(lambda: [table]).moments(table, "time", table.columns["node"].cells)
-        seconds = require(table.columns["time"], times.seconds)
+        seconds = table.columns["time"].require(times.seconds)
         changes = list(zip(seconds.tolist(), table.lines, table.columns["state"].cells))
         for host, rows in rows_by_host.items():
             sessions[host] = _merge(path, host, _sessions_from_states(source, [changes[row] for row in rows]))
@@ -145,7 +156,8 @@ def read(path: Path, options: Options) -> Availability:
             sessions[host] = _merge(path, host, _sessions_from_periods([periods[row] for row in rows]))
     lines = {host: table.lines[rows[0]] for host, rows in rows_by_host.items()}
     notes = source.phrases() + [warning.message for warning in lint.check_names(list(sessions), path.name)]
-    return Availability(sessions, lines, float(seconds.min()), float(seconds.max()), times.is_dated, notes)
+    first, last = float(seconds.min()), float(seconds.max())
+    return Availability(sessions, lines, first, last, times.is_dated, times.is_clock, notes, source.warnings)
 
 
 def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
@@ -154,7 +166,7 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
     An empty end means that the period still lasts.
     """
     columns = table.columns
-    first, second = (role for role in columns if role in ("start", "end", "duration", "down", "up"))
+    first, second = (role for role in columns if role in (*PERIOD_ROLES, "duration"))
     if first in ("end", "duration"):
         first, second = second, first
     reader = TimeReader(lambda: [table])
@@ -162,13 +174,19 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
     starts = times.seconds
     ends = np.nan_to_num(reader.ends(table, second, times), nan=math.inf)
     if "state" in columns:
-        are_up = [_is_up(table.path, line, state) for line, state in zip(table.lines, columns["state"].cells)]
+        are_up = [_is_session(table, line, state) for line, state in zip(table.lines, columns["state"].cells)]
     else:
         are_up = [first != "down"] * len(starts)
+    is_clock = CLOCK.match(columns[second].first) and second != "duration"
+    if is_clock and (is_overnight := (ends < math.inf) & (np.nan_to_num(ends) % DAY < starts % DAY)).any():
+        if second in ("down", "up") and is_overnight.all() and (ends - starts > DAY / 2).all():
+            ends -= DAY  # only a step back by more than twelve hours passes midnight
+        else:
+            table.source.guess("periods that end before they start are taken to pass midnight", "give them dates")
     if second in ("down", "up") and not (starts < ends).any() and (ends < math.inf).all():  # the second begins them all
         starts, ends = ends, np.nan_to_num(starts, nan=math.inf)
         are_up = [second == "up"] * len(starts)
-    require(columns[first], starts)
+    columns[first].require(starts)
     for row in np.flatnonzero(ends < starts).tolist():
         raise TraceError(
             table.path, table.lines[row], "found a period that ends before it starts; expected start <= end"
@@ -183,14 +201,26 @@ def _check_meaning(table: Table, starts: np.ndarray) -> None:
     hosts = table.columns["node"].cells
     up_at_zero = {host for host, start in zip(hosts, starts) if start == 0}
     if up_at_zero == set(hosts) and len(table.roles) == len(table.columns):
-        table.source.assume("periods read as uptime")
-        return
+        table.source.guess("periods are read as uptime", f"set {_choices(table)}")
+    else:
+        raise table.error(f"found periods that could be uptime or downtime; set {_choices(table)}")
 
-    def columns(start: str, end: str) -> str:
-        return ",".join({"start": start, "end": end}.get(role, role or SKIPPED) for role in table.roles)
 
-    choices = f'columns = "{columns("up", "down")}" for uptime, or "{columns("down", "up")}" for downtime'
-    raise table.error(f"found periods that could be uptime or downtime; set {choices}")
+def _choices(table: Table) -> str:
+    uptime = table.columns_key(start="up", end="down", state="-")
+    downtime = table.columns_key(start="down", end="up", state="-").removeprefix("columns = ")
+    return f"{uptime} for uptime, or {downtime} for downtime"
+
+
+def _is_session(table: Table, line: int, state: str) -> bool:
+    """Return whether a host is up in a period with this state."""
+    if _word(state) in _RESOLUTIONS:
+        return False
+    is_up = _is_up(table.path, line, state)
+    if _word(state) not in _PLAIN_STATES:  # "stopped" may also say how a session has ended
+        reading = f"periods with the state {quote(state)} are read as {'uptime' if is_up else 'downtime'}"
+        table.source.guess(reading, f"set {_choices(table)}")
+    return is_up
 
 
 def _sessions_from_states(source: Source, changes: Sequence[tuple[float, int, str]]) -> list[Period]:
@@ -204,7 +234,7 @@ def _sessions_from_states(source: Source, changes: Sequence[tuple[float, int, st
         if position == 0 and not is_up:
             since = -math.inf
         if since is not None and _word(state) in _BOOTS and since < time - UNLOGGED_OUTAGE:
-            source.assume(f"boots without a shutdown taken as outages of {UNLOGGED_OUTAGE:g} s")
+            source.guess(f"boots without a shutdown are outages of {UNLOGGED_OUTAGE:g} s", "add the shutdowns")
             sessions.append(Period(since, time - UNLOGGED_OUTAGE, line))
             since = None
         if is_up and since is None and not open_faults:

@@ -1,15 +1,20 @@
 """A column of a table, and the numbers in it. The decimal mark is chosen once for all its cells."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import batched, chain
 from pathlib import Path
+from typing import Any
+
+import numpy as np
 
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
 
 MISSING = frozenset(("", "NA", "N/A", "n/a", "#N/A", "NaN", "nan", "null", "NULL", "None"))
+BLOCK = 2048  # cells
 _BLANKS = " \u00a0\u202f'’"  # separate thousands beside either mark
 
 
@@ -21,12 +26,26 @@ def _number(mark: str, thousands: str) -> re.Pattern[str]:
 
 _NUMBERS = {".": _number(".", ","), ",": _number(",", ".")}  # by decimal mark
 _TO_PLAIN = {".": str.maketrans("−", "-", f",{_BLANKS}"), ",": str.maketrans("−,", "-.", f".{_BLANKS}")}
-_SHAPE = str.maketrans("23456789", "11111111")
+SHAPE = str.maketrans("23456789", "11111111")
 
 
-def _translate(cells: list[str], table: Mapping[int, int | None]) -> list[str]:
-    """Translate all cells at once, which is several times faster than one by one."""
-    return "\0".join(cells).translate(table).split("\0") if cells else []
+class Cells(Sequence[str]):
+    """Texts, joined in blocks. A list takes seven times the memory, and is slower to translate. Indexing is slow."""
+
+    def __init__(self, cells: Iterable[str] = ()) -> None:
+        self.blocks = list(map("\0".join, batched(cells, BLOCK)))
+
+    def __len__(self) -> int:
+        return BLOCK * (len(self.blocks) - 1) + self.blocks[-1].count("\0") + 1 if self.blocks else 0
+
+    def __iter__(self) -> Iterator[str]:
+        return self.translated({})
+
+    def __getitem__(self, row: Any) -> Any:
+        return self.blocks[row // BLOCK].split("\0")[row % BLOCK]
+
+    def translated(self, table: Mapping[int, int | None]) -> Iterator[str]:
+        return chain.from_iterable((block.translate(table) if table else block).split("\0") for block in self.blocks)
 
 
 def is_numeric(cell: str) -> bool:
@@ -41,13 +60,13 @@ class Column:
     path: Path
     heading: str
     unit: str | None  # as `headings.unit_in` returns it
-    cells: list[str]
+    cells: Cells
     lines: Sequence[int]
     types: Collection[type] = ()  # of the given cells, as far as the file stores them
 
     def error(self, cell: str, hint: str) -> TraceError:
         """Return the error for the first cell with this text."""
-        return self.error_in(self.cells.index(cell), hint)
+        return self.error_in(list(self.cells).index(cell), hint)
 
     def error_in(self, row: int, hint: str) -> TraceError:
         found = f"found {quote(self.cells[row])} in the column {quote(self.heading)}"
@@ -56,22 +75,31 @@ class Column:
     def without(self, suffix: str) -> Column:
         """Return the column without these characters, and blanks, at the end of its numbers."""
         suffix += _BLANKS
-        return replace(self, cells=[cell if cell in MISSING else cell.rstrip(suffix) for cell in self.cells])
+        return replace(self, cells=Cells(cell if cell in MISSING else cell.rstrip(suffix) for cell in self.cells))
 
     @cached_property
-    def given(self) -> list[str]:
+    def given(self) -> Cells:
         """The cells that are not missing."""
         if MISSING.isdisjoint(self.cells):
             return self.cells
-        return [cell for cell in self.cells if cell not in MISSING]
+        return Cells(cell for cell in self.cells if cell not in MISSING)
+
+    @cached_property
+    def first(self) -> str:
+        """The first cell that is not missing, or "0"."""
+        return next(iter(self.given), "0")
+
+    @cached_property
+    def shapes(self) -> set[str]:
+        """The given cells with 1 for each digit above 0. They are few, and therefore quick to match."""
+        return set(self.given.translated(SHAPE))
 
     @cached_property
     def marks(self) -> list[str]:
         """The decimal marks with which all given cells are numbers."""
-        shapes = set(_translate(self.given, _SHAPE))  # few, and therefore quick to match
-        return [mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, shapes))]
+        return [mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, self.shapes))]
 
-    def plain(self, mark: str) -> list[str]:
+    def plain(self, mark: str) -> Iterator[str]:
         """Return the numbers as Python writes them, and "nan" for missing ones. Raises TraceError."""
         if mark not in self.marks:
             cell = next(cell for cell in self.given if not _NUMBERS[mark].fullmatch(cell))
@@ -79,8 +107,14 @@ class Column:
             raise self.error(cell, f"expected a number{notation}")
         cells = self.cells
         if len(self.given) < len(cells):
-            cells = ["nan" if cell in MISSING else cell for cell in cells]
-        return _translate(cells, _TO_PLAIN[mark])
+            cells = Cells("nan" if cell in MISSING else cell for cell in cells)
+        return cells.translated(_TO_PLAIN[mark])
+
+    def require(self, values: np.ndarray) -> np.ndarray:
+        """Return the column's values. Raises TraceError if one is NaN."""
+        for row in np.flatnonzero(np.isnan(values)).tolist():
+            raise self.error_in(row, "expected a value")
+        return values
 
     def decimal_mark(self, others: Sequence[Column], separator: str) -> str:
         """Return the decimal mark that the cells show, or else the table's `others`. Raises TraceError.
@@ -91,21 +125,14 @@ class Column:
             return max(_NUMBERS, key=lambda mark: sum(map(bool, map(_NUMBERS[mark].fullmatch, self.given))))
         if len(self.marks) == 1:
             return self.marks[0]
-        text = "".join(self.given)
+        text = "".join(self.shapes)
         if "." not in text and "," not in text:
             return "."
         shown = {other.marks[0] for other in others if len(other.marks) == 1}
         if len(shown) == 1:
             return shown.pop()
-        # Programs write the same number of decimals in all cells, or else no zeros at the end.
-        is_uniform = text.count(".") + text.count(",") == len(self.given)
-        marked = [cell for cell in self.given if "." in cell or "," in cell]
-        if "," not in text:
-            if is_uniform or separator != ";":
-                return "."
-        elif separator == ";" and is_uniform:
-            return ","
-        elif separator == "," and not is_uniform and any(cell.endswith("0") for cell in marked):
+        if "," not in text and separator != ";":  # the point is the norm, except where semicolons make room for commas
             return "."
-        readings = [f'decimal = "{mark}" for {float(marked[0].translate(_TO_PLAIN[mark])):g}' for mark in _NUMBERS]
-        raise self.error(marked[0], f"it can be read in two ways, so use {', or '.join(readings)}")
+        marked = next(cell for cell in self.given if "." in cell or "," in cell)
+        readings = [f'decimal = "{mark}" for {float(marked.translate(_TO_PLAIN[mark])):g}' for mark in _NUMBERS]
+        raise self.error(marked, f"it can be read in two ways, so use {', or '.join(readings)}")

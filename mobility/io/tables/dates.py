@@ -1,50 +1,56 @@
-"""Calendar dates in the notations of spreadsheets, databases and loggers."""
+"""Calendar dates in the notations of spreadsheets, databases and loggers. pandas reads them."""
 
 import re
-from datetime import UTC, datetime
-from functools import lru_cache
+from collections.abc import Sequence
 
-from dateutil import parser
+import numpy as np
 
-NUMERIC_DATE = re.compile(r"(\d\d?)[-/](\d\d?)[-/]\d\d")  # such as 01/02/2026, which has two readings
-_YEAR_LAST = re.compile(r"\d\d?([-/.])\d\d?\1\d\d")
-_MINUTES = re.compile(r"(?<=\d)(?<![-+]\d\d):([0-5]\d)(?::([0-5]\d|60)(?:[.,:](\d+))?)?")  # but not those of a zone
-_FILE_NAME_CLOCK = re.compile(r"(?<=\d)[ T_](\d\d)[-.](\d\d)[-.](\d\d)")  # dateutil takes 10-00-10 for a zone
-_NO_YEAR = datetime(1, 1, 1)  # dateutil completes a date from this
+from roamcast.mobility.io.tables.column import SHAPE, Cells
+
+# Such as 01/02/2026, which has two readings.
+NUMERIC_DATE = re.compile(r"^(?!\d{4}).*?(?<![\d/:-])(\d\d?)[-/](\d\d?)[-/]\d\d")
+_YEAR_LAST = re.compile(r"(?<![\d./:-])(\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d)(?!\d)")
+_FILLER = re.compile(r"_|(?:UTC|GMT)(?=[-+]\d)", re.IGNORECASE)  # pandas would invert UTC+2, as POSIX does
+_DAY = re.compile(r"\d{4}[-/.]\d\d?[-/.]\d|\d{8}|\d\W*[A-Za-z]{3,}\W+\d\d|[A-Za-z]{3,}\W+\d.*\d{4}")
+_CLOCK = re.compile(r"(?<![+\d])\d\d?:\d\d")
+_YEAR_1000 = -3.06e10  # s; pandas puts a date without a year into the year 1
 
 
-def unix_time(text: str, day_first: bool) -> float:
-    """Return a date, with or without a time of day, as s since 1970. Without a zone, it is UTC. Raises ValueError.
+def unix_times(cells: Cells, day_first: bool = False, format: str | None = None) -> np.ndarray:
+    """Return dates as s since 1970, and NaN for other cells. Without a zone, they are in UTC.
 
     `day_first` is for dates such as 01/02/2026. Dates with points always begin with the day.
     """
-    if ":" not in text:
-        text = _FILE_NAME_CLOCK.sub(r" \1:\2:\3", text)
-    # dateutil is slow, so it reads each hour only once.
-    if not (clock := _MINUTES.search(text)):
-        return _hour(text, day_first)
-    minutes, seconds, fraction = clock.groups("0")
-    hour = _hour(f"{text[: clock.start()]}:00{text[clock.end() :]}", day_first)
-    return hour + 60 * int(minutes) + float(f"{seconds}.{fraction}")
+    import pandas as pd  # slow to import
+
+    parts = [np.empty(0)]
+    for block in cells.blocks:
+        texts = block.split("\0") if format else _unambiguous(block, day_first)
+        moments = pd.to_datetime(texts, format=format or "mixed", utc=True, errors="coerce")
+        parts.append(np.where(moments.isna(), np.nan, moments.as_unit("us").asi8 / 1e6))
+    seconds = np.concatenate(parts)
+    return np.where(seconds > _YEAR_1000, seconds, np.nan)
 
 
-@lru_cache(maxsize=1 << 14)
-def _hour(text: str, day_first: bool) -> float:
-    year_last = _YEAR_LAST.match(text)
-    begins_with_day = year_last is not None and (day_first or year_last[1] == ".")
-    text = re.sub(r"(?i)(UTC|GMT)(?=[-+]\d)", "", text)  # dateutil would invert the offset, as POSIX does
-    try:
-        moment: datetime = parser.parse(text, default=_NO_YEAR, dayfirst=begins_with_day, tzinfos=_zone)
-    except OverflowError as error:
-        raise ValueError(text) from error
-    swapped = year_last is not None and int(re.split("[-/.]", text)[begins_with_day]) != moment.month
-    if moment.year == _NO_YEAR.year or swapped:
-        raise ValueError(text)
-    return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
+def _unambiguous(block: str, day_first: bool) -> Sequence[str | None]:
+    """Return a block's cells with the year first, and None for those that pandas would complete or take apart."""
+
+    def year_first(date: re.Match[str]) -> str:
+        first, mark, second, year = date.groups()
+        day, month = (first, second) if day_first or mark == "." else (second, first)
+        century = "" if len(year) == 4 else "19" if year >= "69" else "20"  # as in POSIX
+        return f"{century}{year}-{month:0>2}-{day:0>2}"
+
+    shapes = set(block.translate(SHAPE).split("\0"))
+    if any(map(_FILLER.search, shapes)) or any(map(_YEAR_LAST.search, shapes)):
+        block = _YEAR_LAST.sub(year_first, _FILLER.sub(" ", block))
+        shapes = set(block.translate(SHAPE).split("\0"))
+    cells = block.split("\0")
+    if refused := {shape for shape in shapes if not _is_whole(shape)}:
+        return [None if cell.translate(SHAPE) in refused else cell for cell in cells]
+    return cells
 
 
-def _zone(name: str | None, offset: int | None) -> int | None:
-    """Refuse abbreviations such as CST, which stand for several zones."""
-    if name and offset is None:
-        raise ValueError(name)
-    return offset
+def _is_whole(shape: str) -> bool:
+    """Return whether a cell has a day, and colons in its time. pandas takes the end of 10-00-10 for a zone."""
+    return bool(_DAY.search(shape) and (_CLOCK.search(shape) or len(re.findall(r"\d+", shape)) <= 3))

@@ -8,19 +8,21 @@ from roamcast.mobility.io.options import METERS, SECONDS
 # Headings are compared in lower case and without punctuation. Of several in one table, the earliest here wins.
 TIME_HEADINGS = (
     "timestamp datetime time t ts unixtime unixtimestamp epoch epochtime utc basedatetime fixtime recordedat "
-    "measuredat loggedat createdat "
+    "measuredat loggedat createdat trackedat "
     "localtime simtime elapsedtime secondselapsed seconds frame frameid framenumber"
 )
 DATE_HEADINGS = "date localdate"
 HOST_HEADINGS = (
     "node nodeid host hostid device deviceid user userid vehicle vehicleid individuallocalidentifier "
     "taglocalidentifier mmsi icao24 taxiid busid carid person personid participant animalid agent agentid tagid "
-    "robot robotid drone droneid uav uavid phone phoneid hostname nodename "
+    "robot robotid drone droneid uav uavid phone phoneid hostname nodename station stationid "
     "tracker trackerid imei devicename sensor sensorid mac macaddress uid trackid trajectoryid trajid tripid id name"
 )
 DEGREES = {"deg": 1.0, "e7": 1e-7, "semicircles": 180 / 2**31}
 HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading of the next column
-_QUALIFIERS = re.compile(r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord)$")
+_QUALIFIERS = re.compile(
+    r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord|no|nr|num|number)$"
+)
 _SPELLINGS = {
     "s": "sec secs second seconds",
     "ms": "msec millis milliseconds",
@@ -70,6 +72,11 @@ def unit_in(heading: str) -> str | None:
     text = _split(heading)[1]
     unit = _REMARKS.sub("", text).strip(" .,") if text != "in" else text
     return _UNITS.get(unit, unit or None)
+
+
+def is_unit(cell: str) -> bool:
+    """Return whether a cell below a heading states a unit, a zone or the notation of a time."""
+    return cell.lower() in _UNITS or bool(re.match(r"(?i)(utc|gmt|hh:mm|yyyy|dd|mm/dd)\b", cell))
 
 
 def _split(heading: str) -> tuple[list[str], str]:

@@ -11,11 +11,11 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcast.mobility.io.base import Capabilities, Format, Match, Source
-from roamcast.mobility.io.link_rows import LinkRows, host_name
+from roamcast.mobility.io.link_rows import LinkRows
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
-from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table, require
+from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table
 from roamcast.mobility.io.tables.times import TimeReader
 from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
@@ -55,13 +55,15 @@ def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
     return index if index.keys() >= {"sender", "receiver"} and index.keys() & _VALUES else {}
 
 
-_KIND = Kind(roles=_ROLES, select=_select, missing="for sender, receiver and link quality", hint=_COLUMNS_HINT)
+_KIND = Kind(
+    roles=_ROLES, select=_select, missing="for sender, receiver and link quality", hint=_COLUMNS_HINT, optional=_VALUES
+)
 
 
 def _k7_channels(table: Table) -> list[str] | None:
     """Return the channels in the JSON header of a k7 file, or None for any other file."""
     with suppress(ValueError, RecursionError):
-        match json.loads(next(iter(table.titles), "")):
+        match json.loads(next(iter(table.container.titles), "")):
             case {"channels": list(channels)}:
                 return list(map(str, channels))
     return None
@@ -120,12 +122,12 @@ class _Reader:
         table = self._table
         columns = table.columns
         cells = {*columns["sender"].cells, *columns["receiver"].cells}
-        names = {cell: "" if cell in MISSING else host_name(cell) for cell in cells}
+        names = {cell: "" if cell in MISSING else cell for cell in cells}
         links = [(names[a], names[b]) for a, b in zip(columns["sender"].cells, columns["receiver"].cells)]
         channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
         times = np.zeros(len(links))
         if "time" in columns:
-            times = require(columns["time"], TimeReader(lambda: [table]).moments(table, "time", links).seconds)
+            times = columns["time"].require(TimeReader(lambda: [table]).moments(table, "time", links).seconds)
         values = np.full(len(links), math.nan)
         are_ratios = np.zeros(len(links), dtype=bool)
         for role in filter(columns.__contains__, _VALUES):
@@ -222,4 +224,5 @@ FORMAT = Format(
     read=lambda source: _Reader(source).read(),
     capabilities=Capabilities(motion="contacts"),
     options=(*TABLE_OPTIONS, "max_gap"),
+    folder=True,
 )

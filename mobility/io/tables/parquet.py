@@ -3,7 +3,6 @@
 from pathlib import Path
 from typing import Any
 
-from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables.delimited import Rows
 from roamcast.mobility.io.textfile import (
     MAX_BYTES,
@@ -11,10 +10,11 @@ from roamcast.mobility.io.textfile import (
     RATIO_EXEMPT_BYTES,
     FormatMismatch,
     TraceError,
+    open_bytes,
 )
 
 
-def read_rows(path: Path, data: bytes, types: dict[int, set[type]]) -> Rows:
+def read_rows(path: Path, types: dict[int, set[type]], max_rows: int) -> Rows:
     """Yield the column names as row 0, and then the cells of each row. Raises TraceError.
 
     `types` gets the columns of strings, by position.
@@ -22,12 +22,14 @@ def read_rows(path: Path, data: bytes, types: dict[int, set[type]]) -> Rows:
     import pyarrow as pa  # slow to import
     import pyarrow.parquet as pq
 
+    with open_bytes(path) as stream:
+        data = stream.read()
     if b"\0PAR1PAR1" in data:  # pyarrow would read the rows of the first file by the footer of the last
         raise TraceError(path, None, "found several Parquet files joined into one; give a folder that holds them")
     try:
         file = pq.ParquetFile(pa.BufferReader(data), page_checksum_verification=True)
         size = sum(file.metadata.row_group(k).total_byte_size for k in range(file.num_row_groups))
-        if file.metadata.num_rows > MAX_SAMPLES or size > min(
+        if file.metadata.num_rows > max_rows or size > min(
             MAX_BYTES, max(RATIO_EXEMPT_BYTES, MAX_GZIP_RATIO * len(data))
         ):
             raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")

@@ -2,6 +2,7 @@
 
 import math
 import re
+import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -14,8 +15,9 @@ from roamcast.mobility import extent
 from roamcast.mobility.io.base import Head, Match, Source
 from roamcast.mobility.io.options import METERS
 from roamcast.mobility.io.samples import NO_FIX, Samples
-from roamcast.mobility.io.tables import delimited, headings
-from roamcast.mobility.io.tables.column import MISSING, Column, is_numeric
+from roamcast.mobility.io.tables import headings
+from roamcast.mobility.io.tables.column import BLOCK, MISSING, Column, is_numeric
+from roamcast.mobility.io.tables.containers import container_of, head_rows
 from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table
 from roamcast.mobility.io.tables.times import TimeReader
 from roamcast.mobility.io.textfile import TraceError
@@ -67,26 +69,27 @@ KIND = Kind(
     missing="named time or node, with x and y or lat and lon",
     hint=_COLUMNS_HINT,
     infer=lambda cells: ["node", "time", "latlon"] if len(cells) == 3 and _ROME_TAXIS.match(";".join(cells)) else [],
+    optional=("z",),
     may_break_off=True,
 )
 
 
-def recognize(head: Head) -> Match:
+def recognize(containers: Sequence[str], head: Head) -> Match:
     """Return SURE for a table with a known header, and MAYBE for other rows of equal length with numbers."""
-    lines = delimited.head_lines(head)
-    if not lines or lines[0].lstrip()[0] in "{[$":
+    container = container_of(head)
+    if container not in containers or (container == "text" and head.text.lstrip()[:1] in "{[$"):
         return Match.NO
-    has_points = any("POINT" in line.upper() for line in lines)
+    has_points = "POINT" in head.text.upper() or container in ("parquet", "workbook")
 
     def is_header(cells: Sequence[str]) -> bool:
-        index = KIND.assign(cells)
-        return bool(index) and (has_points or "point" not in index)
+        return KIND.is_header(cells) and (has_points or "point" not in KIND.assign(cells))
 
-    if delimited.find_header(lines, is_header) or _ROME_TAXIS.match(lines[0]):
+    rows = head_rows(head, is_header)
+    if any(map(is_header, rows)) or (rows and _ROME_TAXIS.match(";".join(rows[0]))):
         return Match.SURE
-    rows = delimited.head_rows(head)
-    is_table = len(set(map(len, rows))) == 1 and len(rows[0]) >= 3
-    return Match.MAYBE if is_table and sum(map(is_numeric, rows[-1])) >= 2 else Match.NO
+    is_table = len(set(map(len, rows))) == 1 and len(rows[0]) >= 3 and sum(map(is_numeric, rows[-1])) >= 2
+    is_stored = container in ("parquet", "workbook") or (container == "json" and len(rows[0]) >= 3)
+    return Match.MAYBE if is_table or is_stored else Match.NO
 
 
 def read(source: Source) -> Movement:
@@ -125,21 +128,26 @@ class _Reader:
             times = self._times.moments(table, "time", hosts).seconds
         points, degrees = _points(table)
         is_timed = ~np.isnan(times)
+        if "node" not in table.columns and not source.options.columns and "" in table.roles:
+            self._refuse_merged_hosts(table, times, points)
         is_placed = ~np.isnan(points[:, 0]) & ~_lacks_fix(table)
         is_absent = is_timed & _marks_absence(table, degrees)
         is_used = (is_timed & is_placed) | is_absent
         source.count("empty positions read as absences", is_absent.sum())
         source.count(NO_FIX, (is_timed & ~is_used).sum())
         lines = np.asarray(table.lines)
+        for row in np.flatnonzero(~is_timed).tolist():
+            self._add_untimed(table, table.lines[row], hosts[row], points[row] if is_placed[row] else None)
+        table.columns.clear()  # frees their memory
         is_named = np.fromiter(map(bool, hosts), bool, len(hosts))
         # Hosts are numbered in the order of their first rows.
         first_lines = dict(zip(reversed(hosts), reversed(table.lines)))
-        for host in dict.fromkeys(compress(hosts, (is_used | (is_placed & is_named)).tolist())):
+        for host in dict.fromkeys(compress(hosts, is_used | (is_placed & is_named))):
             self.samples.declare(first_lines[host], host)
-        self._timed_hosts.update(compress(hosts, is_timed.tolist()))
-        self.samples.extend(lines[is_used], list(compress(hosts, is_used.tolist())), times[is_used], points[is_used])
-        for row in np.flatnonzero(~is_timed).tolist():
-            self._add_untimed(table, table.lines[row], hosts[row], points[row] if is_placed[row] else None)
+        self._timed_hosts.update(compress(hosts, is_timed))
+        for start in range(0, len(hosts), BLOCK):
+            rows = start + np.flatnonzero(is_used[start : start + BLOCK])
+            self.samples.extend(lines[rows], [hosts[row] for row in rows.tolist()], times[rows], points[rows])
         return degrees
 
     def place_untimed_hosts(self) -> None:
@@ -158,11 +166,32 @@ class _Reader:
         """Return the host of each row."""
         file_name = self.samples.begin(table.path)
         if not self._source.options.columns and _labels_points(table):
-            table.skip("node")
+            reading = f"the column {quote(table.columns.pop('node').heading)} is taken to label the points of one host"
+            self._source.guess(reading, f"use {table.columns_key()} for hosts, or {table.columns_key(node='-')}")
         if "node" in table.columns:
-            return table.columns["node"].cells
+            return list(map(sys.intern, table.columns["node"].cells))
         self.samples.declare(1, file_name, once=True)
         return [file_name] * len(table.lines)
+
+    def _refuse_merged_hosts(self, table: Table, times: np.ndarray, points: np.ndarray) -> None:
+        """Refuse a track that leaps to and fro, if an unused column divides it into far shorter ones."""
+        rows = np.flatnonzero(~np.isnan(times + points[:, 0]))
+        rows = rows[times[rows].argsort(kind="stable")]
+        track = points[rows, :2]
+        length = _length(track)
+        if len(rows) < 4 or length <= max(2, len(rows) / 20) * np.hypot(*np.ptp(track, axis=0)):
+            return
+        unused = {str(column): column for column, role in enumerate(table.roles) if not role}
+        kind = replace(self._kind, select=lambda index, cells: _select(index, cells) and _select(index, cells) | unused)
+        columns = read_table(table.path, Source(table.path, (), self._source.options), kind).columns
+        for role, column in unused.items():
+            labels, groups = np.unique(np.array(list(columns[role].cells))[rows], return_inverse=True)
+            order = groups.argsort(kind="stable")
+            parts = np.split(track[order], np.flatnonzero(np.diff(groups[order])) + 1)
+            if 2 * len(labels) <= len(rows) and 4 * sum(map(_length, parts)) < length:
+                table.roles[column] = "node"
+                found = f"found no column of hosts, but {quote(columns[role].heading)} seems to tell several apart"
+                raise table.error(f"{found}; use {table.columns_key()}, or {table.columns_key(node='-')} for one host")
 
     def _add_untimed(self, table: Table, line: int, host: str, position: np.ndarray | None) -> None:
         if "time" not in table.columns and host in self._untimed:
@@ -174,14 +203,17 @@ class _Reader:
         self._untimed[host] = table.path, line, position
 
 
+def _length(track: np.ndarray) -> float:
+    return float(np.hypot(*np.diff(track, axis=0).T).sum())
+
+
 def _labels_points(table: Table) -> bool:
     """Return whether a column "id" or "name" labels the points of one track instead of hosts."""
     columns = table.columns
     if not columns.keys() >= {"node", "time"} or not headings.name_in(columns["node"].heading, ("id", "name")):
         return False
-    labels = list(filter(None, columns["node"].cells))
-    times = set(columns["time"].cells)
-    return len(set(labels)) == len(labels) and len(times) > 2
+    labels = columns["node"].given
+    return len(set(labels)) == len(labels) and len(set(columns["time"].cells)) > 2
 
 
 def _lacks_fix(table: Table) -> np.ndarray:
@@ -226,12 +258,13 @@ def _points(table: Table) -> tuple[np.ndarray, bool]:
 
 def _refuse_possible_degrees(column: Column, points: np.ndarray) -> None:
     """Refuse x and y that look like longitude and latitude, which GIS programs export under these headings."""
-    points = points[~np.isnan(points).any(axis=1)]
-    if len(points) < 2 or not 0 < np.ptp(points, axis=0).max() < _MIN_EXTENT:
+    spread = np.fmax.reduce(points, initial=-math.inf) - np.fmin.reduce(points, initial=math.inf)
+    if not 0 < spread.max() < _MIN_EXTENT:
         return
+    points = points[~np.isnan(points).any(axis=1)]
     is_on_earth = (np.abs(points) <= (180, 90)).all() and np.abs(points[:, 1]).min() > 1
     if is_on_earth and (points != points.round(2)).any():
-        raise column.error(column.given[0], _TWO_READINGS)
+        raise column.error(column.first, _TWO_READINGS)
 
 
 def _meters(table: Table, column: Column) -> np.ndarray:
@@ -267,7 +300,6 @@ def _read_wkt(table: Table, points: np.ndarray) -> bool:
         points[:, :2] = points[:, 1::-1]
         return True
     if _are_degrees(table, column, coordinates[:, :2]):
-        table.source.assume("points read as longitude and latitude")
         return True
     points *= METERS[table.unit(column, METERS, table.source.options.length_unit) or "m"]
     return False
@@ -282,5 +314,7 @@ def _are_degrees(table: Table, column: Column, points: np.ndarray) -> bool:
     is_precise = (points != points.round(2)).any()
     is_small = (np.ptp(points, axis=0) < 1).all()
     if is_precise != is_small:
-        raise column.error(column.given[0], _TWO_READINGS)
+        raise column.error(column.first, _TWO_READINGS)
+    if is_precise:
+        table.source.guess("points are read as longitude and latitude", 'use coordinates = "degrees" or "meters"')
     return bool(is_precise)

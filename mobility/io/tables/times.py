@@ -4,21 +4,24 @@ import math
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import replace
+from itertools import chain, compress
 from typing import NamedTuple
 
 import numpy as np
 
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.tables import dates
-from roamcast.mobility.io.tables.column import MISSING, Column, is_numeric
+from roamcast.mobility.io.tables.column import MISSING, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.table import Table, in_base_unit
-from roamcast.mobility.io.values import infer_time_unit
+from roamcast.mobility.io.values import infer_time_unit, quote
 
 MIN_UNIX_TIME = 1e8  # s; a later time is taken for a date (this is in 1973)
 DAY = SECONDS["d"]
 CLOCK = re.compile(r"(\d+):\d\d(:\d\d)?")
+PERIOD_ROLES = ("start", "end", "down", "up")
+HHMMSS = "%H%M%S"  # GPS's time of day
 _COMPACT_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d([0-2]\d([0-5]\d([0-5]\d(\d\d\d|\.\d+)?)?)?)?")
-_ZONE_IN_HEADING = re.compile(r"(?:UTC|GMT)([-+](?:1[0-4]|0?\d)(?::[0-5]\d)?)\b")
+_ZONE_IN_HEADING = re.compile(r"(?:UTC|GMT) ?([-+])(1[0-4]|0?\d)(?::([0-5]\d))?\b")
 _ZONE = re.compile(r":.*(Z|UTC|GMT|[-+]\d\d)")
 _DURATION = re.compile(
     r"(\d+ days?,? )?\d+:\d\d:\d\d(\.\d+)?|P(?=.*\d)(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?"
@@ -55,34 +58,58 @@ class TimeReader:
 
     def moments(self, table: Table, role: str, series: Iterable[Hashable]) -> Times:
         """Return a column's times. Times of day pass midnight within each of the rows' `series`, such as a host."""
-        column = _with_dates(table, role)
-        times = self._read(table, column, table.source.options.time_unit, is_first=True)
-        if times.is_clock:
-            unwrapped = _pass_midnight(times.seconds, list(series))
-            table.source.count("times of day taken to be after midnight", (unwrapped > times.seconds).sum())
-            return times._replace(seconds=unwrapped)
-        return times
+        times = self._dated(table, role, table.source.options.time_unit, is_first=True)
+        if not times.is_clock:
+            return times
+        unwrapped = _pass_midnight(times.seconds, list(series))
+        if (unwrapped > times.seconds).any():
+            table.source.guess("times of day that go back are taken to be on the next day", "add a column of dates")
+        return times._replace(seconds=unwrapped)
 
     def ends(self, table: Table, role: str, starts: Times) -> np.ndarray:
         """Return the ends (s) of periods, from a column of times or, for the role "duration", of their lengths."""
         column = table.columns[role]
         has_dates = starts.is_dated or "date" in table.columns
-        is_time_of_day = role != "duration" and has_dates and any(map(CLOCK.match, column.given[:1]))
-        has_own_unit = column.unit or not any(map(is_numeric, column.given[:1]))
+        is_time_of_day = role != "duration" and has_dates and CLOCK.match(column.first)
+        has_own_unit = column.unit or not column.given or not is_numeric(column.first)
         if role == "duration" and starts.is_unix and not has_own_unit:
             readings = f'time_unit = "{starts.unit}", as for the start, or the heading {column.heading}_s'
-            raise column.error(column.given[0], f"the durations can be read in two ways, so use {readings}")
-        times = self._read(table, column, "h" if is_time_of_day else table.source.options.time_unit or starts.unit)
+            raise column.error(column.first, f"the durations can be read in two ways, so use {readings}")
+        unit = "h" if is_time_of_day else table.source.options.time_unit or starts.unit
         if role == "duration":
-            return np.asarray(starts.seconds + times.seconds)
+            return np.asarray(starts.seconds + self._read(table, column, unit).seconds)
+        times = self._dated(table, role, unit)
         if not times.is_clock:
             return times.seconds
         days = np.ceil(np.nan_to_num(starts.seconds - times.seconds) / DAY)  # until that time of day next comes
         return np.asarray(times.seconds + DAY * days)
 
+    def _dated(self, table: Table, role: str, unit: str | None, is_first: bool = False) -> Times:
+        """Read a column of moments. Times of day take their dates from another column, if there is one."""
+        column = table.columns[role]
+        date_role = "date" if is_first and f"{role}_date" not in table.columns else f"{role}_date"
+        days = table.columns.get(date_role)
+        format = table.source.options.time_format
+        if days and not takes_dates(column, days, format):
+            table.skip(date_role)
+            days = None
+        if days and not format and is_numeric(column.first):
+            format = HHMMSS
+        if format:
+            times = _formatted(table, column, format)
+        else:
+            times = self._read(table, column, "h" if days else unit, is_first)
+        zone = _ZONE_IN_HEADING.search(f"{column.heading} {days.heading if days else ''}")
+        if zone and (times.is_clock or not is_numeric(column.first) or format) and not _ZONE.search(column.first):
+            offset = int(f"{zone[1]}1") * (3600 * int(zone[2]) + 60 * int(zone[3] or 0))
+            times = times._replace(seconds=times.seconds - offset)
+        if not days:
+            return times
+        return Times(self._dates(table, replace(days, cells=Cells(map(_day_alone, days.cells)))) + times.seconds)
+
     def _read(self, table: Table, column: Column, unit: str | None, is_first: bool = False) -> Times:
         """Read a column. `unit` counts if the heading has none, and must agree with that of the first column."""
-        first = column.given[0] if column.given else "0"
+        first = column.first
         if is_numeric(first):
             stated = table.unit(column, SECONDS, unit if is_first or column.unit not in SECONDS else None)
             return self._numbers(table, column, stated)
@@ -101,15 +128,18 @@ class TimeReader:
             raise table.error("found frame numbers; give their rate per second, such as frame_rate = 25")
         if not unit and column.given and all(map(_COMPACT_DATE.fullmatch, column.given)):
             source.assume("times read as dates that begin with the year")
-            return Times(_each(column, lambda cell: dates.unix_time(_expand(cell), False), "2026-05-03"))
+            return Times(_checked(column, dates.unix_times(Cells(map(_expand, column.cells))), "2026-05-03"))
         numbers = table.numbers(column)
         is_typed = bool(table.header or source.options.columns or unit)  # otherwise a format defines its times
         if is_typed and unit in (None, "d") and _are_serial_dates(column, numbers, unit):
-            source.assume("times read as a spreadsheet's dates")
+            if not unit:
+                source.guess("times are read as a spreadsheet's dates", 'use time_unit = "d", or "s" for seconds')
             return Times(np.round((numbers - _SERIAL_1970) * DAY, 2), unit="d")
-        if is_typed and not unit and (seconds := _from_hhmmss(numbers)) is not None:
-            source.assume("times read as hhmmss")
-            return Times(seconds, is_clock=True)
+        if is_typed and not unit and could_be_hhmmss(column, numbers):
+            readings = f'time_format = "{HHMMSS}" for hours, minutes and seconds, or time_unit = "s"'
+            if any(re.match(r"\d{6}", shape) for shape in column.shapes):
+                raise column.error(column.first, f"the times can be read in two ways, so use {readings}")
+            source.guess(f"times such as {column.first} are read as seconds", f"use {readings}")
         is_stated = unit is not None
         unit = unit or infer_time_unit(np.fmax.reduce(numbers, initial=0.0))
         if unit != "s":
@@ -118,97 +148,87 @@ class TimeReader:
 
     def _clock_times(self, table: Table, column: Column, unit: str | None) -> Times:
         """Read times of day, or durations in the same notation."""
-        clocks = [clock for cell in column.given if (clock := CLOCK.match(cell))]
-        has_hours = unit == "h" or any(clock[2] or clock.string.upper().endswith("M") for clock in clocks)
+        has_hours = unit == "h" or any(re.search(r":\d\d:|[Mm]$", shape) for shape in column.shapes)
         if not has_hours and unit != "min":
             readings = 'time_unit = "h" for hours and minutes, or "min" for minutes and seconds'
-            raise column.error(column.given[0], f"expected a time such as 06:15:50, or {readings}")
-        if has_hours and all(int(clock[1]) < 24 for clock in clocks):
-            seconds = _each(column, lambda cell: dates.unix_time(f"1970-01-01 {cell}", False), "06:15:50")
-            return Times(seconds, is_clock=True)
+            raise column.error(column.first, f"expected a time such as 06:15:50, or {readings}")
+        if has_hours and not any(re.match(r"0*(2[4-9]|[3-9]\d|[1-9]\d\d+):", cell) for cell in column.given):
+            seconds = dates.unix_times(Cells(f"1970-01-01 {cell}" if ":" in cell else "" for cell in column.cells))
+            return Times(_checked(column, seconds, "06:15:50"), is_clock=True)
         completed = "{}:00" if has_hours else "0:{}"
-        cells = [completed.format(cell) if cell.count(":") == 1 else cell for cell in column.cells]
+        cells = Cells(completed.format(cell) if cell.count(":") == 1 else cell for cell in column.cells)
         return Times(_durations(replace(column, cells=cells)))
 
     def _dates(self, table: Table, column: Column) -> np.ndarray:
-        if self._day_first is None and any(map(dates.NUMERIC_DATE.match, column.given)):
+        if self._day_first is None and any(map(dates.NUMERIC_DATE.search, column.shapes)):
             self._day_first = self._choose_order(table, column)
             table.source.assume(f"dates read as {'day/month' if self._day_first else 'month/day'}/year")
-        seconds = _each(column, lambda cell: dates.unix_time(cell, bool(self._day_first)), "2026-05-03 06:15:50+02:00")
-        zone = _ZONE_IN_HEADING.search(column.heading)
-        if zone and not _ZONE.search(column.given[0]):
-            seconds += dates.unix_time(f"1970-01-01 00:00{zone[1]}", False)
-        return seconds
+        return _checked(column, dates.unix_times(column.cells, bool(self._day_first)), "2026-05-03 06:15:50+02:00")
 
     def _choose_order(self, table: Table, column: Column) -> bool:
-        """Return whether 01/02/2026 is in February.
-
-        One order must make all dates valid. If both do, it must be the only one without a pause of a whole day.
-        """
+        """Return whether 01/02/2026 is in February. Without a key or a heading, only one order may be valid."""
         if order := table.source.options.date_order:
             return order == "day"
         if stated := re.search(r"(?i)\b(dd?[-/]mm?|mm?[-/]dd?)[-/]yy", column.heading):
             return stated[1].lower().startswith("d")
-        columns = [column]
-        for other in self._tables():
-            columns += other.columns.values()
-        cells = {cell for other in columns for cell in other.given if dates.NUMERIC_DATE.match(cell)}
-        pauses = {}
-        for day_first in (True, False):
-            try:
-                pauses[day_first] = np.diff(sorted(dates.unix_time(cell, day_first) for cell in cells))
-            except ValueError:
-                continue
-        if len(pauses) < 2 or np.array_equal(pauses[True], pauses[False]):
-            return next(iter(pauses), True)
-        continuous = [day_first for day_first, seconds in pauses.items() if seconds.max() < DAY]
-        if len(continuous) == 1:
-            return continuous[0]
-        example = next(filter(dates.NUMERIC_DATE.match, column.given))
+        columns = chain([column], (other for each in self._tables() for other in date_columns(each)))
+        is_ambiguous = False
+        for cell in (cell for other in columns for cell in other.given):
+            if date := dates.NUMERIC_DATE.search(cell):
+                first, second = int(date[1]), int(date[2])
+                if max(first, second) > 12:
+                    return first > 12
+                is_ambiguous |= first != second
+        if not is_ambiguous:
+            return True
         readings = 'date_order = "day" for day/month/year, or "month" for month/day/year'
-        raise column.error(example, f"the dates can be read in two ways, so use {readings}")
+        raise column.error(column.first, f"the dates can be read in two ways, so use {readings}")
 
 
-def takes_dates(times: Column, days: Column) -> bool:
+def date_columns(table: Table) -> list[Column]:
+    return [column for role, column in table.columns.items() if role.endswith(("time", "date", *PERIOD_ROLES))]
+
+
+def takes_dates(times: Column, days: Column, format: str | None = None) -> bool:
     """Return whether a column has times of day that need the dates of another."""
-    if not times.given or not days.given:
+    if not times.given or not days.given or "%d" in (format or ""):
         return False
-    is_compact = days.given[0].isdecimal() and len(times.given[0]) == 6 and times.given[0].isdecimal()  # hhmmss
-    return is_compact or bool(CLOCK.match(times.given[0]))
+    is_compact = days.first.isdecimal() and len(times.first) == 6 and times.first.isdecimal()  # hhmmss
+    return bool(format or is_compact or CLOCK.match(times.first))
 
 
-def _with_dates(table: Table, role: str) -> Column:
-    """Return a column of times, joined with the column "date" if it has only times of day."""
-    column = table.columns[role]
-    if "date" not in table.columns:
-        return column
-    days = table.columns["date"]
-    if not takes_dates(column, days):
-        table.skip("date")
-        return column
-    cells = []
-    for day, time in zip(days.cells, column.cells):
-        day = re.sub(r"[ T]\d\d?:.*", "", day)  # spreadsheets add 00:00:00
-        day = f"20{day}" if len(day) == 6 and day.isdecimal() else day  # yymmdd
-        time = f"{time[:2]}:{time[2:4]}:{time[4:]}" if time.isdecimal() else time
-        cells.append("" if day in MISSING or time in MISSING else f"{day} {time}")
-    return replace(column, heading=days.heading, cells=cells)
+def _day_alone(cell: str) -> str:
+    day = re.sub(r"[ T]\d\d?:.*", "", cell)  # spreadsheets add 00:00:00
+    return f"20{day}" if len(day) == 6 and day.isdecimal() else day  # yymmdd
 
 
-def _each(column: Column, parse: Callable[[str], float], example: str) -> np.ndarray:
-    seconds = []
-    for cell in column.cells:
-        try:
-            seconds.append(math.nan if cell in MISSING else parse(cell))
-        except ValueError:
-            raise column.error(cell, f"expected a number, or in all cells a time such as {example}") from None
-    return np.array(seconds)
+def _formatted(table: Table, column: Column, format: str) -> Times:
+    """Read times in the notation of `strptime`."""
+    if format == HHMMSS:  # spreadsheets drop its first zero, and receivers add a fraction
+        return Times(_checked(column, from_hhmmss(table.numbers(column)), "061550"), is_clock=True)
+    try:
+        seconds = _checked(column, dates.unix_times(column.cells, format=format), format)
+    except ValueError, re.error:
+        raise table.error(f"found the time_format {quote(format)}; expected one such as %d.%m.%Y %H-%M-%S") from None
+    if "%y" in format.lower():
+        return Times(seconds)
+    return Times(seconds - np.fmin.reduce(seconds, initial=0.0) // DAY * DAY, is_clock=True)  # strptime begins in 1900
+
+
+def _checked(column: Column, seconds: np.ndarray, example: str) -> np.ndarray:
+    """Return a column's times. Raises TraceError for a cell that is neither a time nor missing."""
+    for row, cell in compress(enumerate(column.cells), np.isnan(seconds).tolist()):
+        if cell not in MISSING:
+            hint = f"expected a number, or in all cells a time such as {example}"
+            raise column.error_in(row, f'{hint}, or a key such as time_format = "%Y-%m-%d %H-%M-%S"')
+    return seconds
 
 
 def _expand(compact: str) -> str:
-    """Write 20260503105950 as 20260503 10:59:50.0."""
-    digits = compact.replace(".", "").ljust(15, "0")
-    return f"{digits[:8]} {digits[8:10]}:{digits[10:12]}:{digits[12:14]}.{digits[14:]}"
+    """Write 20260503105950 as 2026-05-03 10:59:50.0."""
+    return re.sub(
+        r"(....)(..)(..)(..)(..)(..)", r"\1-\2-\3 \4:\5:\6.", compact.replace(".", "").ljust(15, "0"), count=1
+    )
 
 
 def _are_serial_dates(column: Column, numbers: np.ndarray, unit: str | None) -> bool:
@@ -223,20 +243,23 @@ def _are_serial_dates(column: Column, numbers: np.ndarray, unit: str | None) -> 
     if np.ptp(given) > _SERIAL_SPAN:
         return False
     readings = 'time_unit = "s" for seconds, or "d" for a spreadsheet\'s dates'
-    raise column.error(column.given[0], f"the times can be read in two ways, so use {readings}")
+    raise column.error(column.first, f"the times can be read in two ways, so use {readings}")
 
 
-def _from_hhmmss(numbers: np.ndarray) -> np.ndarray | None:
-    """Return numbers such as GPS's 105959 and 110000 as s since midnight, if only this makes their steps even."""
-    if not len(numbers) or not ((numbers >= 10_000) & (numbers < 240_000)).all():
-        return None
+def from_hhmmss(numbers: np.ndarray) -> np.ndarray:
+    """Return numbers such as 105959 as s since midnight, and NaN for those that are no time of day."""
     hours, rest = np.divmod(numbers, 10_000)
     minutes, seconds = np.divmod(rest, 100)
-    clock = np.round(3600 * hours + 60 * minutes + seconds, 6)
-    if max(minutes.max(), seconds.max()) >= 60 or len(np.unique(numbers)) < 3:
-        return None
-    spread_of_clock, spread_of_numbers = (np.ptp(np.diff(np.unique(times))) for times in (clock, numbers))
-    return clock if 4 * spread_of_clock < spread_of_numbers else None
+    is_valid = (hours >= 0) & (hours < 24) & (minutes < 60) & (seconds < 60)
+    return np.where(is_valid, np.round(3600 * hours + 60 * minutes + seconds, 6), math.nan)
+
+
+def could_be_hhmmss(column: Column, numbers: np.ndarray) -> bool:
+    """Return whether all numbers are valid times of day, which have other steps than seconds."""
+    if not column.given or not all(re.match(r"\d{5,6}(?!\d)", shape) for shape in column.shapes):
+        return False
+    given = numbers[~np.isnan(numbers)]
+    return bool(np.ptp(given // 100)) and not np.isnan(from_hhmmss(given)).any()
 
 
 def _durations(column: Column) -> np.ndarray:
@@ -245,8 +268,8 @@ def _durations(column: Column) -> np.ndarray:
 
     cells = [cell if _DURATION.fullmatch(cell) else None for cell in column.cells]
     seconds = pd.to_timedelta(cells, errors="coerce").total_seconds().to_numpy()
-    for row in np.flatnonzero(np.isnan(seconds)).tolist():
-        if column.cells[row] not in MISSING:
+    for row, cell in compress(enumerate(column.cells), np.isnan(seconds).tolist()):
+        if cell not in MISSING:
             raise column.error_in(row, "expected a duration such as 01:30:00 or 90 s")
     return np.asarray(seconds)
 

@@ -21,6 +21,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.base import Head, Match
 from roamcast.mobility.io.textfile import open_bytes
 from tests.support.examples import examples
+from tests.support.inputs.tables import write_workbook
 from tests.support.inputs.traces import TRACES
 
 FACTS = {
@@ -32,6 +33,15 @@ RADIUS = 150.0
 TIMES = np.array([0.0, 2.5, 4.0, 7.0, 12.0])
 WALK = np.array([[210.0, 320], [240.5, 320], [240.5, 320], [260, 355.25], [330, 370]])
 STAND = Trajectory(np.zeros(1), np.array([[400.0, 400]]))
+TYPED = {
+    "graph": '{"links": [\n{"source": "a", "target": "b", "cost": 1.5}\n]}\n',
+    "links": "time,src,dst,pdr\n0,a,b,0.5\n0,b,a,0.75\n2.5,a,b,0.25\n4,b,c,1.0\n",
+    "json": '[\n{"node": "a", "time": 0, "x": 10, "y": 20},\n{"node": "a", "time": 9, "x": 30, "y": 40}\n]\n',
+    "ion": "a contact +5 +25 7 8 100\na contact +5 +25 8 7 100\na contact +40 +70 8 9 100\na contact +40 +70 9 8 100\n",
+    "netanim": '<anim>\n<node id="0" locX="10" locY="20"/>\n<nu p="p" t="1" id="0" x="14" y="20"/>\n</anim>\n',
+    "meshtastic": "time,from,sender lat,sender long,rx lat,rx long\n"
+    "10:00:00,1,47.5,9.7,47.501,9.7\n10:00:30,1,47.5,9.7,47.502,9.7\n",
+}
 
 
 def _with(trajectory: Trajectory, names: str = "0 1 2", origin: Origin | None = None) -> Movement:
@@ -67,14 +77,13 @@ class Example:
     def __init__(self, name: str, folder: Path) -> None:
         if FORMATS[name].write:
             self.path, self.options, _ = _write(name, MOVEMENTS["plain"], folder)
-        elif name == "graph":
-            self.path = folder / "x.json"
+        elif name in TYPED or name == "workbook":
+            self.path = folder / "x"
             self.options = {"format": name}
-            self.path.write_text('{"links": [\n{"source": "a", "target": "b", "cost": 1.5}\n]}\n')
-        elif name == "links":
-            self.path = folder / "x.csv"
-            self.options = {"format": name}
-            self.path.write_text("time,src,dst,pdr\n0,a,b,0.5\n0,b,a,0.75\n2.5,a,b,0.25\n4,b,c,1.0\n")
+            if name in TYPED:
+                self.path.write_text(TYPED[name])
+            else:
+                write_workbook(self.path, [["node", "time", "x", "y"], ["a", 0, 1, 2], ["a", 9, 3, 4]])
         else:
             real = [path for path, facts in FACTS.items() if facts["read_as"]["format"] == name]
             path = min(real, key=lambda path: (TRACES / path).stat().st_size)
@@ -191,7 +200,7 @@ def test_damage_is_refused_or_shows_in_the_summary(example):
 
 
 @pytest.mark.extended_after(8)
-@pytest.mark.parametrize("name", [name for name in FORMATS if name != "parquet"])
+@pytest.mark.parametrize("name", [name for name in FORMATS if name not in ("parquet", "workbook")])
 def test_numbers_that_are_not_finite_are_never_used(tmp_path, name):
     example = Example(name, tmp_path)
     numbers = list(re.finditer(rb"\d+\.\d+", example.data)) or list(re.finditer(rb"\d+", example.data))

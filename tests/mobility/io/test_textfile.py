@@ -109,7 +109,7 @@ def test_the_ratio_limit_applies_only_to_compressed_files(tmp_path, monkeypatch)
         (_greedy_xz, "needs more than 80 MiB"),
         (lambda text: lzma.compress(b"#" * MEGABYTE + b"\n", preset=0) * 1000, "more than 50 times its size"),
         (_zip, "zip"),
-        (lambda text: text.decode().encode("utf-16"), "UTF-16"),
+        (lambda text: text.decode().encode("utf-16"), None),
         (lambda text: b"\xef\xbb\xbf" + text, None),
         (lambda text: text.replace(b"\n", b"\r"), None),
         (lambda text: gzip.compress(text[:6]) + gzip.compress(text[6:]), None),
@@ -138,7 +138,7 @@ def test_a_tar_archive_is_refused(tmp_path, mode, dialect):
 def test_unreadable_and_unwritable_files(tmp_path):
     for name, data, problem in (
         ("a.movements.gz", b"\x1f\x8bgarbage", "damaged gzip file"),
-        ("b.movements", b"\xff\xfe\x00", "not a UTF-8 text file"),
+        ("b.movements", b"\xff\xfe\x00", "no text in UTF-8"),
     ):
         (tmp_path / name).write_bytes(data)
         with pytest.raises(TraceError, match=problem):

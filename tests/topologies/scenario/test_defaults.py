@@ -55,10 +55,10 @@ def test_a_count_that_agrees_with_the_names_is_accepted_and_a_field_run_is_repla
     assert (scenario.names, scenario.run.world) == (["ann", "ben", "cy"], "sim")
 
 
-def test_the_columns_choose_the_format_and_unusable_names_become_ids(tmp_path):
+def test_the_columns_choose_the_format_and_any_name_is_kept(tmp_path):
     text = 'mobility = { trace = "x.txt", columns = "node,time,x,y", start = 7 }'
     scenario = load_with_files(tmp_path, text, x_txt="a b,0,1,2\nc,0,3,4\nc,50,5,6\n")
-    assert (scenario.mobility.format, scenario.names, scenario.run.duration) == ("csv", ["0", "1"], 43)
+    assert (scenario.mobility.format, scenario.names, scenario.run.duration) == ("csv", ["a b", "c"], 43)
 
 
 def test_a_trace_with_path_loss_selects_a_radio_with_a_power(tmp_path):

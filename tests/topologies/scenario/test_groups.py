@@ -108,7 +108,7 @@ def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
         (MODEL + "groups.a = { count = 1, mobility.sped = 2 }", 'groups.a.mobility.sped: .* did you mean "speed"'),
         (MODEL + "groups.a = { count = 1, mobility.speed = [2, 1] }", "groups.a.mobility.speed: "),
         (MODEL + "groups.a = { count = 2, mobility.positions = [[1, 2]] }", "positions: found 1 for 2 hosts"),
-        (MODEL + 'groups.a = { count = 1, mobility.trace = "walk.csv" }', 'groups.a.mobility.model: found "trace"'),
+        (MODEL + 'groups.a = { count = 1, mobility.model = "none" }', 'groups.a.mobility.model: found "none"'),
         (MODEL + "[[groups]]\ncount = 1", "groups: .* expected a table"),
         (TRACE + "groups.a.count = 1", "the trace has 2"),
         (TRACE + "groups.a = { count = 1, mobility.speed = 1 }", "groups.a.mobility.area: found nothing"),

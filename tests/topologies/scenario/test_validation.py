@@ -239,8 +239,8 @@ ONE_PROBLEM = [
         '"random_waypoint"?',
     ),
     (
-        {"hosts": 'names = ["a b", "c", "d"]'},
-        'hosts.names[0]: found "a b"; expected 1 to 32 letters, digits, _, . or -',
+        {"hosts": 'names = ["", "c", "d"]'},
+        'hosts.names[0]: found ""; expected 1 to 256 characters on one line',
     ),
     # values that do not go together
     (

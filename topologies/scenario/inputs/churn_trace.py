@@ -6,12 +6,13 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.tables import availability
 from roamcast.mobility.io.tables.availability import Availability, Period
-from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.hosts import HostError, Naming
+from roamcast.topologies.scenario.inputs import clock
 from roamcast.topologies.scenario.schema.churn import Churn
 from roamcast.topologies.scenario.schema.faults import HostFault
 
@@ -23,6 +24,8 @@ class Replay(NamedTuple):
     sessions: dict[int, Sequence[Period]]  # by host that the trace covers
     start: float  # s: the trace's own time at which the run begins
     time_scale: float
+    stored_start: float  # churn.start in a run's copy of the scenario
+    warnings: Sequence[Diagnostic]
 
     def uptime(self, host: int, duration: float) -> list[tuple[float, float]]:
         """Return the start and end (s of the run, to the microsecond) of a host's sessions that overlap the run."""
@@ -47,11 +50,8 @@ class Replay(NamedTuple):
                     yield HostFault(at=end, host=host, action="crash" if rng.random() < crash_share else "stop")
 
 
-def read(churn: Churn, naming: Naming, hosts: Sequence[int], movement: tuple[float, float]) -> Replay:
-    """Read churn.trace for those `hosts` that it covers. Raises TraceError.
-
-    movement: the run's start and end (s) in the times of the movement's trace. Dates that overlap them are aligned.
-    """
+def read(churn: Churn, naming: Naming, hosts: Sequence[int], axis: clock.Axis) -> Replay:
+    """Read churn.trace for those `hosts` that it covers. Raises TraceError or InputError."""
     assert churn.trace is not None
     path = Path(churn.trace)
     try:
@@ -59,14 +59,15 @@ def read(churn: Churn, naming: Naming, hosts: Sequence[int], movement: tuple[flo
     except OSError, ValueError:  # the reader reports it
         stamp = 0
     trace = _read_cached(path, churn.for_table(), stamp)
-    start = churn.start + (trace.first if trace.is_dated and churn.start < MIN_UNIX_TIME else 0.0)
-    begins, ends = movement
-    if not churn.start and begins >= MIN_UNIX_TIME and trace.first < ends and begins < trace.last:
-        start = begins
+    extent = clock.Extent(trace.first, trace.last, trace.is_dated, trace.is_clock)
+    start, guesses = clock.place(extent, axis, "churn.start", churn.start or None)
     if churn.assign == "order":
-        return Replay(trace, dict(zip(hosts, trace.sessions.values())), start, churn.time_scale)
-    by_id = {_host(path, trace.lines[name], name, naming): sessions for name, sessions in trace.sessions.items()}
-    return Replay(trace, {host: by_id[host] for host in hosts if host in by_id}, start, churn.time_scale)
+        sessions: dict[int, Sequence[Period]] = dict(zip(hosts, trace.sessions.values()))
+    else:
+        by_id = {_host(path, trace.lines[name], name, naming): own for name, own in trace.sessions.items()}
+        sessions = {host: by_id[host] for host in hosts if host in by_id}
+    stored_start = clock.stored_start(extent, start)
+    return Replay(trace, sessions, start, churn.time_scale, stored_start, (*trace.warnings, *guesses))
 
 
 def _host(path: Path, line: int, name: str, naming: Naming) -> int:

@@ -7,39 +7,53 @@ from pathlib import Path
 
 from roamcast import mobility
 from roamcast.mobility import LinkTable, Movement, TraceError
-from roamcast.mobility.io.options import TableOptions
-from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
+from roamcast.mobility.io.tables.times import DAY, MIN_UNIX_TIME
 from roamcast.topologies.scenario.hosts import HostError, Naming
-from roamcast.topologies.scenario.schema.radio import RadioLink
+from roamcast.topologies.scenario.inputs import clock
+from roamcast.topologies.scenario.schema.radio import LinksOptions, RadioLink
 
 _OTHER_FORMATS = ("eel", "graph")  # any other file is read as CSV
 
 
-def read(file: str, options: TableOptions | None = None) -> Movement:
+def read(file: str, options: LinksOptions | None = None) -> Movement:
     """Return the hosts and the link table of a file, cached until it changes. Raises TraceError."""
     stamp = None
     with suppress(OSError, ValueError):  # the reader reports it
         status = Path(file).stat()
         stamp = status.st_mtime_ns, status.st_size
-    return _read_cached(file, options or TableOptions(), stamp)
+    return _read_cached(file, options or LinksOptions(), stamp)
 
 
 @lru_cache(maxsize=4)
-def _read_cached(file: str, options: TableOptions, stamp: object) -> Movement:
+def _read_cached(file: str, options: LinksOptions, stamp: object) -> Movement:
     detected = None
     with suppress(TraceError):
         detected = mobility.format_of(file)
-    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links", **dict(options))
+    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links", **options.for_table().given())
     if movement.link_table is None:
         raise TraceError(file, None, "found no link quality; give this file as mobility.trace")
     return movement
 
 
-def of_file(file: str, naming: Naming, trace_zero: float, options: TableOptions | None = None) -> LinkTable:
-    """Return a file's table with the scenario's host ids. Raises TraceError, also for an unknown host.
+def place(file: str, axis: clock.Axis, options: LinksOptions | None) -> clock.Placement:
+    """Return the time in the table of `read` at which the run begins. Raises TraceError or InputError."""
+    movement = read(file, options)
+    zero = movement.time_offset
+    given = options.start if options else None
+    if not zero:  # its numbers count from the start of the trace
+        return clock.Placement(axis.start - axis.zero if given is None else given)
+    extent = clock.Extent(zero, zero + movement.duration, is_dated=True, is_clock=zero < DAY)
+    key = "radio.links_options.start"
+    if given is None and MIN_UNIX_TIME <= extent.last < axis.zero:  # a row holds from its time on, as after a survey
+        return clock.guess(round(axis.start - zero, 6), key, "all rows come before the movement, so the last ones hold")
+    start, guesses = clock.place(extent, axis, key, given)
+    if guesses:  # its first row belongs to the start of the trace, as its numbers would
+        return clock.Placement(axis.start - axis.zero, guesses)
+    return clock.Placement(round(start - zero, 6), guesses)
 
-    `trace_zero` is the trace's `time_offset` (s). If both files have dates, the table counts from that time as well.
-    """
+
+def of_file(file: str, naming: Naming, options: LinksOptions | None = None) -> LinkTable:
+    """Return a file's table with the scenario's host ids. Raises TraceError, also for an unknown host."""
     movement = read(file, options)
     table = movement.link_table
     assert table is not None
@@ -53,8 +67,6 @@ def of_file(file: str, naming: Naming, trace_zero: float, options: TableOptions 
                 raise HostError(f'"{name}", which is not a host', f"expected an id from 0 to {naming.count - 1}")
         except HostError as error:
             raise TraceError(file, table.lines[name], f"found {error.found}; {error.hint}") from None
-    if min(trace_zero, movement.time_offset) >= MIN_UNIX_TIME:
-        table = table.counted_from(round(trace_zero - movement.time_offset, 6))
     return LinkTable(table.renumbered(ids).rows)
 
 

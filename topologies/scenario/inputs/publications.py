@@ -6,13 +6,15 @@
 
 An empty cell is a missing attribute. A column's type (number, boolean or text) is inferred from its cells, or declared
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
-numeric filter never matches text. The strings of a Parquet file or a JSON list are text, also those such as "007".
+numeric filter never matches text. The strings of a Parquet file or a JSON list are text, and so is a column with "007".
 
-A file named *.jsonl has a JSON object per line instead, with the keys of `_JsonRow`. `fleet collect` writes these.
+JSON Lines with an object `event` have the keys of `_JsonRow` instead. `fleet collect` writes these.
 The ONE's message files are recognized by their content.
 """
 
 import math
+import os
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
@@ -21,17 +23,18 @@ from typing import Any, NamedTuple
 
 from pydantic import Field, ValidationError
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.base import Head, Source
 from roamcast.mobility.io.tables import delimited, headings
-from roamcast.mobility.io.tables.column import Column, is_numeric
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table, require
-from roamcast.mobility.io.tables.times import MIN_UNIX_TIME, TimeReader, Times, takes_dates
-from roamcast.mobility.io.textfile import open_bytes
+from roamcast.mobility.io.tables.column import Cells, Column, is_numeric
+from roamcast.mobility.io.tables.containers import Container, check_length
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table
+from roamcast.mobility.io.tables.times import TimeReader, Times, takes_dates
 from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.scenario.errors import InputError, show
 from roamcast.topologies.scenario.hosts import Naming
-from roamcast.topologies.scenario.inputs import ns2_traffic, one_messages
+from roamcast.topologies.scenario.inputs import clock, ns2_traffic, one_messages
 from roamcast.topologies.scenario.schema.base import NotNegative, Section
 from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD, LogOptions
 
@@ -39,6 +42,7 @@ MAX_ROWS = 2_000_000
 TYPES = ("text", "number", "truth")
 _TRUTH = {"true": True, "false": False}
 _MAX_DIGITS = 400  # longer numbers are infinite, and int() refuses some
+_INDEX = re.compile(r"Unnamed: \d+|__index_level_\d+__")  # the headings that pandas gives its index
 _EXAMPLE = "time,host,kind,value"
 
 type Value = str | int | float | bool
@@ -64,6 +68,8 @@ class Log(NamedTuple):
     rows: Sequence[Publication]  # sorted by time, and then by line
     start: float = 0.0  # s: the log's own time at which the run begins
     notes: Sequence[str] = ()  # what was read, assumed and skipped
+    warnings: Sequence[Diagnostic] = ()
+    stored_start: float = 0.0  # log_options.start in a run's copy of the scenario
 
 
 class _JsonRow(Section):
@@ -80,12 +86,11 @@ def read(
     path: Path,
     naming: Naming,
     options: LogOptions | None = None,
-    trace_start: float = 0.0,
+    axis: clock.Axis = clock.Axis(),
     filter_words: frozenset[str] = frozenset(),
 ) -> Log:
     """Read a log. Raises InputError.
 
-    trace_start: the time (s) of the movement's trace at which the run begins. A log with dates follows a trace's dates.
     filter_words: the words in the scenario's filters. An attribute takes their letter case.
     """
     stamp = None
@@ -94,14 +99,16 @@ def read(
         stamp = status.st_mtime_ns, status.st_size
     hosts = None if naming.names is None else tuple(naming.names), naming.count, naming.numbers
     try:
-        return _read(path, hosts, options or LogOptions(), trace_start, filter_words, stamp)
+        return _read(path, hosts, options or LogOptions(), axis, filter_words, stamp)
     except TraceError as error:
         raise InputError.of_file(error, "workload.log_options") from None
 
 
 def format_of(path: Path) -> str:
     """Return "csv", "jsonl" or, for a message file of The ONE, "events"."""
-    if path.suffix.lower() == ".jsonl":
+    if os.path.isdir(path):
+        return "csv"
+    if re.match(r'\s*\{.*"event"\s*:\s*\{', Head(path).text):
         return "jsonl"
     return "events" if one_messages.is_message_file(path) else "csv"
 
@@ -111,40 +118,33 @@ def _read(
     path: Path,
     hosts: tuple[tuple[str, ...] | None, int, str | None],
     options: LogOptions,
-    trace_start: float,
+    axis: clock.Axis,
     filter_words: frozenset[str],
     stamp: object,
 ) -> Log:
     naming = Naming(*hosts)
-    Head(path)  # refuses what is no readable file
+    format = format_of(path)
     if ns2_traffic.is_traffic_file(path):
         raise InputError(f"{show(path.name)}, an ns-2 traffic file", "give it as workload.flows")
     source = Source(path, (path,), options.for_table())
-    format = format_of(path)
     if format == "events":
         rows = _read_messages(path, naming)
-        start = options.start or 0.0
+        start = stored_start = options.start or 0.0
     else:
         if format == "jsonl":
             times, rows = _read_json_lines(source, naming)
         else:
             times, rows = _read_table(source, naming, filter_words)
-        start = _start(times, options.start, trace_start)
+        first, last = (float(times.seconds.min()), float(times.seconds.max())) if rows else (0.0, 0.0)
+        extent = clock.Extent(first, last, times.is_dated, times.is_clock)
+        start, guesses = clock.place(extent, axis, "workload.log_options.start", options.start)
+        stored_start = clock.stored_start(extent, start)
+        source.warnings.extend(guesses)
     if start:
         shifted = [row._replace(time=round(row.time - start, 6)) for row in rows if row.time >= start]
         source.count("rows before the run skipped", len(rows) - len(shifted))
         rows = shifted
-    return Log(tuple(sorted(rows, key=lambda row: row.time)), start, source.phrases())
-
-
-def _start(times: Times, option: float | None, trace_start: float) -> float:
-    """Return the log's own time (s) at which the run begins."""
-    if not times.is_dated or (option or 0.0) >= MIN_UNIX_TIME:
-        return option or 0.0
-    first = float(times.seconds.min())
-    if option is None and min(first, trace_start) >= MIN_UNIX_TIME:
-        return trace_start
-    return first + (option or 0.0)
+    return Log(tuple(sorted(rows, key=lambda row: row.time)), start, source.phrases(), source.warnings, stored_start)
 
 
 def _read_messages(path: Path, naming: Naming) -> list[Publication]:
@@ -155,13 +155,13 @@ def _read_messages(path: Path, naming: Naming) -> list[Publication]:
 
 
 def _read_json_lines(source: Source, naming: Naming) -> tuple[Times, list[Publication]]:
-    with open_bytes(source.path) as stream:
-        texts = delimited.lines_of(source.path, stream.read())
+    check_length(source.path, MAX_ROWS)
+    texts = delimited.lines_of(source.path, source.options.encoding)
     rows = {line: _parse_json_row(line, text) for line, text in enumerate(texts, 1) if text.strip()}
     lines = list(rows)
-    column = Column(source.path, "time", None, [str(row.time) for row in rows.values()], lines)
+    column = Column(source.path, "time", None, Cells(str(row.time).replace("\0", "") for row in rows.values()), lines)
     hosts = [naming.host_in_line(str(row.host), line) for line, row in rows.items()]
-    times = _read_times(Table(source.path, source, {"time": column}, lines), hosts)
+    times = _read_times(Table(source.path, source, Container(source, KIND.is_header), {"time": column}, lines), hosts)
     publications = []
     for row, time, host in zip(rows.values(), times.seconds.tolist(), hosts):
         fields: dict[str, Any] = {**dict(row), "time": time, "host": host}
@@ -183,11 +183,11 @@ def _select(index: dict[str, int], cells: Sequence[str]) -> dict[str, int]:
     """Return the time, the host, and each other column with a heading, whose role is its number."""
     if not index.keys() >= {"time", "host"}:
         return {}
-    others = [column for column, cell in enumerate(cells) if column not in index.values() and cell not in ("", SKIPPED)]
-    return index | {str(column): column for column in others}
+    named = [column for column, cell in enumerate(cells) if cell not in ("", SKIPPED) and not _INDEX.fullmatch(cell)]
+    return index | {str(column): column for column in named if column not in index.values()}
 
 
-_KIND = Kind(
+KIND = Kind(
     roles=headings.roles_by_heading(
         {
             "time": f"time timenumber {headings.TIME_HEADINGS}",
@@ -199,15 +199,14 @@ _KIND = Kind(
     missing="named time and host",
     hint=f"expected a header such as {_EXAMPLE}",
     may_have_totals=False,
-    keeps_types=True,
     max_rows=MAX_ROWS,
 )
 
 
 def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) -> tuple[Times, list[Publication]]:
-    table = read_table(source.path, source, _KIND)
+    table = read_table(source.path, source, KIND)
     columns = table.columns
-    if "date" in columns and not takes_dates(columns["time"], columns["date"]):
+    if "date" in columns and not takes_dates(columns["time"], columns["date"], source.options.time_format):
         columns["date attribute"] = columns.pop("date")
     attributes = _read_attributes(table, filter_words)
     ids: dict[str, int] = {}
@@ -228,7 +227,7 @@ def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) ->
 def _read_times(table: Table, hosts: Sequence[int]) -> Times:
     times = TimeReader(lambda: [table]).moments(table, "time", hosts)
     column = table.columns["time"]
-    if (require(column, times.seconds) < 0).any():
+    if (column.require(times.seconds) < 0).any():
         raise column.error_in(int(times.seconds.argmin()), "expected a time of 0 or more")
     return times
 
@@ -266,8 +265,14 @@ def _parse_heading(heading: str) -> tuple[str, str | None]:
     return name, kind.lower()
 
 
+def has_leading_zeros(column: Column) -> bool:
+    """Return whether a column has codes such as 007, which a number would change."""
+    is_whole = not column.types and all(map(str.isdecimal, column.shapes))
+    return is_whole and any(len(shape) > 1 and shape[0] == "0" for shape in column.shapes)
+
+
 def _infer_type(name: str, column: Column) -> str:
-    if not column.given or column.types == {str}:
+    if not column.given or column.types == {str} or has_leading_zeros(column):
         return "text"
     if str in column.types:
         raise InputError(

@@ -16,6 +16,7 @@ MAX_PER_CODE = 5
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield all warnings, including ignored ones. Raises mobility.TraceError."""
+    yield from scenario.input_warnings()
     for module in (mobility, radio, settings, faults, workload, unused):
         yield from module.check(scenario)
 

@@ -1,12 +1,13 @@
 """The base class and the common types of a scenario's tables."""
 
-from contextlib import suppress
+import math
 from datetime import date
 from typing import Annotated, Any
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
 from roamcast.mobility.io.tables import dates
+from roamcast.mobility.io.tables.column import Cells
 
 
 class Section(BaseModel):
@@ -26,15 +27,15 @@ def _tuple(value: Any) -> Any:
 def _unix_time(value: object) -> object:
     """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
     if isinstance(value, date | str) and not dates.NUMERIC_DATE.match(str(value)):
-        with suppress(ValueError):
-            return dates.unix_time(str(value), day_first=False)
+        seconds = float(dates.unix_times(Cells([str(value)]))[0])
+        return value if math.isnan(seconds) else seconds
     return value
 
 
 AsTuple = BeforeValidator(_tuple)
 Positive = Annotated[float, Field(gt=0)]
 NotNegative = Annotated[float, Field(ge=0)]
-Moment = Annotated[NotNegative, BeforeValidator(_unix_time)]  # s, or a date
+Moment = Annotated[float, BeforeValidator(_unix_time)]  # s, or a date
 Share = Annotated[float, Field(ge=0, le=1)]
 Host = Annotated[int, Field(ge=0)]  # an id; names are replaced by ids before the schema sees them
 Hosts = Annotated[tuple[Host, ...], AsTuple, Field(min_length=1)]

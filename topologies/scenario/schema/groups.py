@@ -14,10 +14,14 @@ class Group(Section):
 
     hosts: Hosts = Field((), description="the members, by id or name; or give count")
     count: int | None = Field(
-        None, ge=1, le=MAX_GROUP_SIZE, description="number of new hosts, added after those of [hosts] or the trace"
+        None,
+        ge=1,
+        le=MAX_GROUP_SIZE,
+        description="number of new hosts, added after all others; by default those of the group's own trace",
     )
     mobility: GroupMobility | None = Field(
-        None, description="a model or positions, with the keys of [mobility]; the area defaults to mobility.area"
+        None,
+        description="a model, positions or a trace, with the keys of [mobility]; the area defaults to mobility.area",
     )
     range: float | None = Field(
         None, ge=1e-2, le=1e6, description="m: how far the members' frames reach, instead of radio.range"

@@ -119,8 +119,8 @@ def _union(kinds: Mapping[str, Any]) -> Any:
 
 
 if TYPE_CHECKING:
-    GroupMobility = Model | Static
+    GroupMobility = Model | Static | Trace
     Mobility = Model | Static | NoPositions | PluginModel | Trace
 else:
-    GroupMobility = _union(MODELS | {"static": Static})
+    GroupMobility = _union(MODELS | {"static": Static, "trace": Trace})
     Mobility = _union(MODELS | {"static": Static, "none": NoPositions, "plugin": PluginModel, "trace": Trace})

@@ -7,7 +7,7 @@ from pydantic import Discriminator, Field, Tag, model_validator
 
 from roamcast.mobility.io.options import TableOptions
 from roamcast.node.schema.ieee80211 import STANDARDS, Phy
-from roamcast.topologies.scenario.schema.base import AsTuple, Host, NotNegative, Section, Share
+from roamcast.topologies.scenario.schema.base import AsTuple, Host, Moment, NotNegative, Section, Share
 from roamcast.topologies.scenario.schema.fading import LogNormalFading, NakagamiFading
 from roamcast.topologies.scenario.schema.obstacles import Obstacles
 
@@ -43,6 +43,16 @@ Links = Annotated[
 ]
 
 
+class LinksOptions(TableOptions):
+    """[radio.links_options]: how to read radio.links, where its content does not say."""
+
+    start: Moment | None = Field(
+        None,
+        description="s: the time in the table at which the run begins; with dates, a date or the time since the first; "
+        "by default the movement's",
+    )
+
+
 class AnyRadio(Section):
     """The keys that all models of the radio have."""
 
@@ -57,7 +67,7 @@ class AnyRadio(Section):
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")
     delay: float = Field(0.0, ge=0, le=10, description="s: between a frame's end and its delivery to the node")
     links: Links = Field((), description="links with their own quality: a [file](formats/links.md), or [[radio.links]]")
-    links_options: TableOptions | None = Field(
+    links_options: LinksOptions | None = Field(
         None, description="how to read the file of links: the table [radio.links_options]"
     )
     # The defaults of ns-3's WifiRadioEnergyModel, from Halperin et al., "Demystifying 802.11n power consumption", 2010.

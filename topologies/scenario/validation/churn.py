@@ -42,6 +42,9 @@ def _check_trace(scenario: Scenario, churn: Churn) -> Iterator[Finding]:
         reworded = InputError.of_file(error, "churn")
         yield "churn.trace", reworded.found, reworded.hint
         return
+    except InputError as error:
+        yield "churn.trace", error.found, error.hint
+        return
     if not replay.sessions:
         yield "churn.trace", "no session of a host under [churn]", "add rows for these hosts, or change churn.hosts"
     elif not any(replay.uptime(host, scenario.run.duration) for host in replay.sessions):

@@ -7,8 +7,9 @@ from roamcast.mobility.models import ParameterError
 from roamcast.node.schema.key import alternatives
 from roamcast.topologies.scenario.errors import Finding, show
 from roamcast.topologies.scenario.scenario import Scenario
-from roamcast.topologies.scenario.schema.mobility import Static
+from roamcast.topologies.scenario.schema.mobility import Static, Trace
 from roamcast.topologies.scenario.schema.worlds import OWN_LINKS
+from roamcast.topologies.scenario.validation.mobility import check_group_trace
 
 RADIO_KEYS = ("range", "tx_power")
 
@@ -34,6 +35,8 @@ def check_groups(scenario: Scenario) -> Iterator[Finding]:
         if isinstance(group.mobility, Static):
             if (positions := len(group.mobility.positions)) != size:
                 yield f"{key}.mobility.positions", f"{positions} for {size} hosts", "expected one per host"
+        elif isinstance(group.mobility, Trace):
+            yield from check_group_trace(scenario, f"{key}.mobility", group.mobility, size)
         elif group.mobility:
             try:
                 group.mobility.check(size, scenario.run.duration)

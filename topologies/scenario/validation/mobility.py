@@ -8,8 +8,9 @@ from roamcast import mobility
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import unsupported_options
 from roamcast.mobility.models import Model, ParameterError
-from roamcast.topologies.scenario.errors import Finding, show, suggest
+from roamcast.topologies.scenario.errors import Finding, InputError, show, suggest
 from roamcast.topologies.scenario.groups import assign_nodes
+from roamcast.topologies.scenario.inputs.traces import read_trace, start_in
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import PluginModel, Static, Trace
 from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
@@ -81,6 +82,24 @@ def check_trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Findin
     yield from _check_duration(scenario, trace, table)
 
 
+def check_group_trace(scenario: Scenario, key: str, table: Trace, size: int) -> Iterator[Finding]:
+    """Check that a group's trace has positions for its `size` members throughout the run."""
+    trace = read_trace(table.model_dump())
+    for option, hint in unsupported_options(table.format, table):
+        yield f"{key}.{option}", f"{show(getattr(table, option))} for a trace in {table.format}", hint
+    if trace.links is not None or trace.link_table is not None:
+        yield f"{key}.trace", "contacts or links", "give a trace of positions"
+    elif size > len(trace):
+        yield f"{key}.trace", f"{len(trace)} hosts for a group of {size}", "give fewer members, or another trace"
+    else:
+        try:
+            start = start_in(table, scenario.trace_axis)
+        except InputError as error:
+            yield f"{key}.trace", error.found, error.hint
+        else:
+            yield from _check_duration(scenario, trace, table.model_copy(update={"start": start}), key)
+
+
 def _check_name_order(scenario: Scenario, source_names: list[str], source: str, hint: str) -> Iterator[Finding]:
     """Refuse a name in hosts.names that the trace or model uses for another host."""
     if scenario.hosts.names is not None and source_names != [str(k) for k in range(len(source_names))]:
@@ -109,7 +128,9 @@ def check_contact_trace(
         yield "radio.range", f"{radio.range:g} {without}", "leave it out, because the trace says who is in range"
 
 
-def _check_duration(scenario: Scenario, trace: mobility.Movement, table: Trace) -> Iterator[Finding]:
+def _check_duration(
+    scenario: Scenario, trace: mobility.Movement, table: Trace, key: str = "mobility"
+) -> Iterator[Finding]:
     """Check that the trace lasts as long as the run, unless its hosts stay."""
     start = table.start
     needed = scenario.run.duration
@@ -121,14 +142,15 @@ def _check_duration(scenario: Scenario, trace: mobility.Movement, table: Trace) 
         return
     if (moves or trace.duration > 0) and remaining < needed - 1e-6:
         if remaining <= 0:
-            yield "mobility.start", f"{start:g} in a trace of {trace.duration:g} s", "expected a time within the trace"
+            yield f"{key}.start", f"{start:g} in a trace of {trace.duration:g} s", "expected a time within the trace"
         else:
-            after = f" from mobility.start = {start:g} on" if start else ""
+            after = f" from {key}.start = {start:g} on" if start else ""
+            name = "the trace" if key == "mobility" else f"{key}.trace"
             can_stay = mobility.FORMATS[table.format].takes("absent") and trace.links is None
             stay = ' absent = "stay" to keep the hosts where they end,' if can_stay else ""
             yield (
                 "run.duration",
-                f"{needed:g}, but the trace lasts {remaining:g} s{after}",
+                f"{needed:g}, but {name} lasts {remaining:g} s{after}",
                 f"use at most {remaining:g},{stay} or a longer trace"
                 + (f" (its duration comes {trace.duration_source})" if trace.duration_source else ""),
             )

@@ -8,7 +8,7 @@ from roamcast.mobility import LinkTable, Movement, TraceError
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
-from roamcast.topologies.scenario.errors import Finding, format_problem, show
+from roamcast.topologies.scenario.errors import Finding, InputError, format_problem, show
 from roamcast.topologies.scenario.lint.radio import half_range
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
@@ -51,7 +51,7 @@ def find_problems(
         findings += groups.check_overrides(scenario, source)
         try:
             table = None if findings else scenario.link_table()
-        except TraceError as error:
+        except (TraceError, InputError) as error:
             return [f"{path}: radio.links: {error}"]
         if source is not None and not findings:
             findings += mobility.check_contact_trace(scenario, source, table)
@@ -162,7 +162,7 @@ def _check_plugins(scenario: Scenario) -> Iterator[Finding]:
 _CHECKS = (  # each check with the tables that it reads
     (_check_run, {"run"}),
     (hosts.check, {"hosts", "run", "netns"}),
-    (groups.check_groups, {"groups", "hosts", "run"}),
+    (groups.check_groups, {"groups", "hosts", "run", "mobility"}),
     (mobility.check, {"mobility", "hosts", "groups", "run"}),
     (_check_radio, {"radio", "hosts"}),
     (_check_carrier_sense_range, {"radio"}),
@@ -171,8 +171,9 @@ _CHECKS = (  # each check with the tables that it reads
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
     (_check_plugins, {"parts"}),
     (workload.check, {"workload", "hosts", "run", "node"}),
+    (workload.check_log, {"workload", "hosts", "run", "mobility", "groups", "radio"}),
     (faults.check, {"faults", "groups", "hosts", "run"}),
-    (churn.check, {"churn", "faults", "groups", "hosts", "run"}),
+    (churn.check, {"churn", "faults", "groups", "hosts", "run", "mobility", "workload", "radio"}),
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
     (worlds.check_batteries, {"groups", "hosts", "run"}),
     (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),

@@ -64,8 +64,6 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     yield from _check_hosts(scenario, "workload.hosts", workload.hosts or ())
     if workload.kinds and workload.until is not None and workload.until <= workload.start:
         yield "workload.until", f"{workload.until:g}", f"expected a time after start = {workload.start:g}"
-    if workload.log is not None:
-        yield from _check_log(scenario)
 
 
 def _check_hosts(scenario: Scenario, key: str, hosts: Sequence[int]) -> Iterator[Finding]:
@@ -271,10 +269,12 @@ def _format_count(number: float) -> str:
     return f"{number:,.0f}" if number < 1e15 else f"{number:.3g}"
 
 
-def _check_log(scenario: Scenario) -> Iterator[Finding]:
+def check_log(scenario: Scenario) -> Iterator[Finding]:
     """Check that workload.log can be read and fits the run."""
+    if scenario.workload.log is None:
+        return
     try:
-        rows, start, _ = scenario.publication_log()
+        rows, start, *_ = scenario.publication_log()
     except InputError as error:
         yield "workload.log", error.found, error.hint
         return

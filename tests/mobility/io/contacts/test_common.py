@@ -45,7 +45,7 @@ def test_headings_without_a_unit_mean_seconds(tmp_path, times):
         ("x.contacts", "start,last,one,other\n1,2,3,4\n", "found no columns for two hosts"),
         ("x.tij", "one,other,t\n1,2,20\n", "found no columns for a time"),
         ("x.contacts", "# roamcast duration -5\n1 2 0 5\n", "duration of -5"),
-        ("x.contacts", "a contact +0 +60 1 2 1000\n", "ION's contact plan"),
+        ("x.contacts", "a range +0 +60 1 2 1\n", "ION's contact plan"),
         ("x.conn", "1 CONN 1 2 up\n3 C M1 1 2 100 5 CONN 1 2 down\n", ":2: "),
     ],
 )

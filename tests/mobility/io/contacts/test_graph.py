@@ -31,7 +31,7 @@ CHAINS = {
     "repeated id": ({"nodes": nodes("id", *"abbc"), "links": links("ab", "bc")}, "a b c"),
     "anonymous": ({"nodes": [{}, {}, {}], "links": links((0, 1), (2, 1))}, "0 1 2"),
     "meshnet-lab": ({"links": links(("0009", "000a"), ("000a", "000b"))}, "0009 000a 000b"),
-    "Meshviewer": ({"nodes": nodes("node_id", "0a:01", "b"), "links": links(("0a:01", "b"), "bc")}, "0a-01 b c"),
+    "Meshviewer": ({"nodes": nodes("node_id", "0a:01", "b"), "links": links(("0a:01", "b"), "bc")}, "0a:01 b c"),
 }
 
 

@@ -6,6 +6,7 @@ import pytest
 from roamcast import mobility
 from roamcast.mobility import TraceError
 from tests.mobility.io.rows import rows_by_host
+from tests.support.inputs.tables import write_table
 from tests.support.inputs.traces import (
     FACTS,
     codes,
@@ -129,3 +130,22 @@ def test_an_omnet_host_that_is_never_destroyed_stays_at_its_latest_place(tmp_pat
     rows = row("waypoint", 0, 4, 240) + row("create", 0, 0, 200) + row("create", 1, 9, 500)
     movement = read(tmp_path, f"<mobility_trace>{rows}</mobility_trace>")
     assert rows_by_host(movement)["0"] == [[0, 200, 300], [4, 240, 300], [9, 240, 300]]
+
+
+def test_parquet_is_read_like_csv(tmp_path):
+    rows = [(time, name, x + 10.0 * time, 400.0) for time in range(5) for name, x in (("bus", 300), ("van", 500))]
+    movement = mobility.read(write_table(tmp_path, "x.parquet", "timestep_time,vehicle_id,vehicle_x,vehicle_y", *rows))
+    assert (movement.names, movement.duration, x_at(movement, 4, host=1)) == (["bus", "van"], 4, [540])
+
+
+@pytest.mark.parametrize("times", [("00:00:00", "00:00:02"), ("23:59:59.50", "1:00:00:01.50")])
+def test_times_may_be_those_of_a_clock(tmp_path, times):
+    steps = "".join(f'<timestep time="{time}">{car(300)}</timestep>' for time in times)
+    assert read(tmp_path, f"<fcd-export>{steps}</fcd-export>").duration == 2
+    assert read(tmp_path, CSV + "".join(f"{time};7;300;50\n" for time in times)).duration == 2
+
+
+def test_plain_headings_keep_a_walker_and_a_car_with_one_id_apart(tmp_path):
+    rows = "".join(f"{time};7;200;50;bus;ab_1;\n{time};7;300;50;tourist;;ab\n" for time in (0, 1))
+    movement = read(tmp_path, f"time;id;x;y;type;lane;edge\n{rows}", "x.csv")
+    assert (movement.names, movement.positions(1)[:, 0].tolist()) == (["7", "person:7"], [200, 300])

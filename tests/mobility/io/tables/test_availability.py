@@ -37,9 +37,11 @@ def read(tmp_path):
         "time (min),node,event\n1,ann,crash\n1.5,ann,boot",
         "host,down,up\nann,60,80\nann,70,90",
         "System,nodenum,Prob Started,Prob Fixed,Down Time\n2,ann,3/1/2024 8:01,3/1/2024 8:01:30,1\n"
-        "2,bob,3/2/2024 8:00,3/2/2024 9:00,60",
+        "2,bob,3/22/2024 8:00,3/22/2024 9:00,60",
         "node,start,duration,state\nann,60,30,down",
         "node,down,duration\nann,60,30",
+        "node,start,end,status\nann,60,90,Recovered",
+        "node,down,up\nann,60,90\nbob,70",
         json.dumps(
             [
                 {"node_id": "ann", "event_time": time, "event_type": f"fault_{edge}", "fault_type": {"Class": "fan"}}
@@ -103,15 +105,17 @@ def test_a_restart_needs_room_for_its_outage_of_a_second(read, second_boot, sess
 @pytest.mark.parametrize(
     "text, notes",
     [
-        ("time,host,event\n0,ann,boot\n70,ann,boot", ["boots without a shutdown taken as outages of 1 s"]),
+        ("time,host,event\n0,ann,boot\n70,ann,boot", ["boots without a shutdown are outages of 1 s"]),
         ("time,host,event\n0,ann,boot\n60,ann,shutdown\n70,ann,boot", []),
-        ("host,start,end\nann,0,60", ["periods read as uptime"]),
+        ("host,start,end\nann,0,60", ["periods are read as uptime"]),
+        ("host,start,end,status\nann,0,60,Stopped", ['periods with the state "Stopped" are read as downtime']),
+        ("host,down,up\nann,23:50:00,00:10:00", ["periods that end before they start are taken to pass midnight"]),
         ("host,start,end,state\nann,0,60,up", []),
     ],
 )
-def test_each_guess_is_noted_for_the_summary(tmp_path, text, notes):
+def test_each_guess_is_a_warning(tmp_path, text, notes):
     (tmp_path / "log").write_text(text)
-    assert availability.read(tmp_path / "log", Options()).notes == notes
+    assert [warning.message for warning in availability.read(tmp_path / "log", Options()).warnings] == notes
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """CSV tables: separators, headings, units, dates, and the flaws of real exports."""
 
+import numpy as np
 import pytest
 
 from roamcast import mobility
@@ -54,8 +55,9 @@ def _file(folder, rows, name="x.csv"):
 @pytest.mark.parametrize("tool", EXPORTS)
 def test_exports_are_read_without_options(tmp_path, tool):
     header, row = EXPORTS[tool]
-    movement = read(tmp_path, "\r\n".join([header, *map(row.format, range(5))]).encode("latin-1"))
-    assert (len(movement), movement.duration, movement.warnings) == (1, 4, ())
+    movement = read(tmp_path, "\r\n".join([header, *map(row.format, range(5))]))
+    guesses = ["guessed-reading"] * (tool == "GPSBabel")  # its names could be those of five hosts
+    assert (len(movement), movement.duration, codes(movement)) == (1, 4, guesses)
     assert iso(tmp_path, movement.time_offset) == "2024-05-13T10:00:00Z"
     assert degrees(movement)[-1] == pytest.approx([-33.50004, -70.75], abs=1e-9)
 
@@ -117,15 +119,15 @@ def test_a_truncated_last_row_is_dropped_with_a_warning(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("first", "last"),
+    ("first", "last", "order"),
     [
-        ("23:59:50", "00:00:10"),
-        ("01/02/2020 23:59:50", "02/02/2020 0:00:10"),
-        ("02/01/2020 23:59:50", "02/02/2020 0:00:10"),
+        ("23:59:50", "00:00:10", None),
+        ("01/02/2020 23:59:50", "02/02/2020 0:00:10", "day"),
+        ("02/01/2020 23:59:50", "02/02/2020 0:00:10", "month"),
     ],
 )
-def test_a_trace_may_cross_midnight(tmp_path, first, last):
-    assert read(tmp_path, f"time,x,y\n{first},0,0\n{last},9,0\n").duration == 20
+def test_a_trace_may_cross_midnight(tmp_path, first, last, order):
+    assert read(tmp_path, f"time,x,y\n{first},0,0\n{last},9,0\n", date_order=order).duration == 20
 
 
 def test_degrees_take_precedence_and_unused_columns_are_listed(tmp_path):
@@ -179,7 +181,7 @@ def test_an_accent_that_is_stored_apart_makes_no_other_host(tmp_path):
 
 def test_a_row_of_totals_is_no_host(tmp_path):
     movement = read(tmp_path, "node,time,x,y\na,0,1,2\na,9,1,2\nTotal,9,2,4\n")
-    assert (movement.names, movement.assumptions) == (["a"], ("row of totals skipped",))
+    assert (movement.names, codes(movement)) == (["a"], ["guessed-reading"])
     assert read(tmp_path, "node,time,x,y\nsum,0,1,2\nsum,9,1,2\n").duration == 9
 
 
@@ -277,3 +279,21 @@ def test_a_folder_with_degrees_and_meters_is_refused(tmp_path):
 )
 def test_small_x_and_y_that_do_not_look_like_degrees_are_meters(tmp_path, rows):
     assert mobility.read(_file(tmp_path, f"t,x,y {rows}")).origin is None
+
+
+@pytest.mark.parametrize("heading", ["station", "Node No", "Sensor Nr."])
+def test_a_heading_with_a_hosts_word_names_the_hosts(tmp_path, heading):
+    assert read(tmp_path, f"time,{heading},x,y\n0,a,0,0\n1,b,200,0\n10,a,10,0\n11,b,210,0").names == ["a", "b"]
+
+
+def test_hosts_under_an_unknown_heading_are_not_merged(tmp_path):
+    text = "time,mode,Tier,x,y\n0,gps,a,0,0\n1,gps,b,200,0\n10,net,a,10,0\n11,net,b,210,0"
+    assert '"Tier" seems to tell several apart; use columns = "time,-,node,x,y"' in refusal(tmp_path, text)
+    assert read(tmp_path, text, columns="time,-,node,x,y").names == ["a", "b"]
+    assert len(read(tmp_path, text, columns="time,-,-,x,y")) == 1
+    assert len(read(tmp_path, text.replace(",a,", ",b,"))) == 1
+
+
+def test_the_numbers_that_numpy_saves_are_the_names_of_hosts(tmp_path):
+    np.savetxt(tmp_path / "x.csv", [[1, 0, 5, 5], [12, 0, 9, 9]], delimiter=",", header="node,time,x,y")
+    assert mobility.read(tmp_path / "x.csv").names == ["1", "12"]

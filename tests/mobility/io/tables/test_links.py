@@ -184,7 +184,7 @@ def test_a_contact_lasts_while_either_direction_delivers(tmp_path):
         ),
         ("0,a,b,-0.1", ":2: found a delivery ratio of -0.1"),
         ("0,a,b,101%", ":2: found a delivery ratio of 101%; expected 0 to 100 %"),
-        ("0,a,b", ":2: found 3 columns; expected 4"),
+        ("0,a", ":2: found 2 columns; expected 4"),
         ("soon,a,b,1", ':2: found "soon"'),
         ("0,a,a,1", "found no link"),
     ],
@@ -217,8 +217,8 @@ def test_the_first_quality_of_a_row_counts_and_the_unused_ones_are_not_checked(t
     assert ':2: found "70" in the column "rssi"' in refusal(tmp_path, "src,dst,rssi\na,b,70")
 
 
-def test_addresses_become_names_and_a_row_from_a_host_to_itself_only_adds_the_host(tmp_path):
+def test_addresses_stay_names_and_a_row_from_a_host_to_itself_only_adds_the_host(tmp_path):
     movement = read(tmp_path, "t,src,dst,pdr\n0,0a:01,my pi,1\n7,my pi,0a:01,1\n7,z,z,1")
-    assert (movement.names, movement.duration) == (["0a-01", "my-pi", "z"], 7)
-    assert movement.link_table.lines == {"0a-01": 2, "my-pi": 2, "z": 4}
+    assert (movement.names, movement.duration) == (["0a:01", "my pi", "z"], 7)
+    assert movement.link_table.lines == {"0a:01": 2, "my pi": 2, "z": 4}
     assert movement.assumptions == ("self-loops skipped (1)",)

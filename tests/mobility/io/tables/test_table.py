@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 from datetime import datetime, timedelta
 
 import pytest
@@ -11,10 +12,11 @@ from hypothesis import strategies as st
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.base import HEAD_BYTES, Source
 from roamcast.mobility.io.tables import positions
+from roamcast.mobility.io.tables.column import BLOCK
 from roamcast.mobility.io.tables.table import read_table
 from roamcast.mobility.io.tables.times import TimeReader
 from tests.support.examples import examples
-from tests.support.inputs.traces import read, refusal, times_by_host
+from tests.support.inputs.traces import codes, read, refusal, times_by_host
 
 START = datetime(2026, 5, 13, 23, 59)
 TIMES = [
@@ -69,7 +71,7 @@ def test_every_dialect_gives_the_same_rows(
     path = tmp_path_factory.getbasetemp() / "dialect.csv"
     path.write_bytes(text.getvalue().encode(encoding))
 
-    table = read_table(path, Source(path, (path,), Options()), positions.KIND)
+    table = read_table(path, Source(path, (path,), Options(encoding=encoding)), positions.KIND)
     hosts = table.columns["node"].cells
     seconds = TimeReader(lambda: [table]).moments(table, "time", hosts).seconds
     zero = (START - datetime(1970, 1, 1)).total_seconds()
@@ -86,13 +88,10 @@ def xs(tmp_path, separator, cells, y="0", **options):
 @pytest.mark.parametrize(
     ("separator", "cells", "y", "values"),
     [
-        (",", ["950", "1,050", "1,150"], "0", [950, 1050, 1150]),
         (",", ["950", "1,125"], "0.5", [950, 1125]),
         (",", ["950", "1,125"], "0,5", [950, 1.125]),
         (",", ["950", "1.125"], "0", [950, 1.125]),
         (",", ["2,5", "1,125"], "0", [2.5, 1.125]),
-        (";", ["1,050", "1,125"], "0", [1.05, 1.125]),
-        (";", ["1.050", "1.125"], "0", [1.05, 1.125]),
         (";", ["950", "1.050"], "0,5", [950, 1050]),
         (";", ["−950", "1'050.5"], "0", [-950, 1050.5]),
     ],
@@ -102,7 +101,8 @@ def test_a_column_has_one_decimal_mark(tmp_path, separator, cells, y, values):
 
 
 @pytest.mark.parametrize(
-    ("separator", "cells"), [(",", ["1,125", "2"]), ("\t", ["1,125", "2,250"]), (";", ["1,125", "2"])]
+    ("separator", "cells"),
+    [(",", ["1,125", "2"]), ("\t", ["1,125", "2,250"]), (";", ["1,125", "2"]), (";", ["1,125", "1,050"])],
 )
 def test_a_column_with_two_readings_names_both_and_the_key(tmp_path, separator, cells):
     with pytest.raises(TraceError, match=':2: .* decimal = "." for 1125, or decimal = "," for 1.125'):
@@ -133,15 +133,44 @@ def test_an_unknown_unit_is_refused(tmp_path, header):
     assert ":1: found the unit" in refusal(tmp_path, f"{header}\n0,1,0\n50,2,0")
 
 
-def test_a_unit_and_a_name_survive_windows_1252(tmp_path):
-    movement = read(tmp_path, "node,time (µs),x,y\nJürgen,0,10,20\nJürgen,5000000,15,20".encode("cp1252"))
-    assert times_by_host(movement) == {"Jürgen": [0, 5]}
+@pytest.mark.parametrize(("encoding", "name"), [("cp1252", "Jürgen"), ("cp1251", "Иван")])
+def test_a_code_page_is_never_guessed(tmp_path, encoding, name):
+    data = f"node,time,x,y\nann,0,1,2\n{name},0,10,20\n{name},5,15,20".encode(encoding)
+    assert re.search(":3: found bytes that are no text in UTF-8; .* encoding = ", refusal(tmp_path, data))
+    assert times_by_host(read(tmp_path, data, encoding=encoding))[name] == [0, 5]
+    assert "expected an encoding such as" in refusal(tmp_path, data, encoding="rot13")
+
+
+def test_a_spreadsheets_error_is_no_comment(tmp_path):
+    assert ':3: found "#DIV/0!"' in refusal(tmp_path, "time,x,y\n0,0,0\n#DIV/0!,1,1\n9,2,2")
+
+
+@pytest.mark.parametrize("title", ["Node position log", 'Time, x and y of the "walk', "Export;;;"])
+def test_the_words_of_a_title_are_no_header(tmp_path, title):
+    assert times_by_host(read(tmp_path, f"{title}\ntime,node,x,y\n0,ann,0,0\n10,ann,5,0")) == {"ann": [0, 10]}
+
+
+@pytest.mark.parametrize("units", ["min,,km,km", "[min],-,[km],[km]", "(minutes),name,(km),(km)"])
+def test_a_row_of_units_belongs_to_the_header(tmp_path, units):
+    movement = read(tmp_path, f"time,node,x,y\n{units}\n0,ann,0,0\n2,ann,1,0")
+    assert (movement.names, movement.duration, movement.positions(120).tolist()) == (["ann"], 120, [[1000, 0]])
+
+
+@pytest.mark.parametrize("name", ["trace", "trace.csv"])
+def test_a_refusal_lists_the_headings(tmp_path, name):
+    assert '"wann", "wer", "ost", "nord"' in refusal(tmp_path, "wann,wer,ost,nord\n0,a,1,2\n5,a,3,4", name)
+
+
+def test_a_table_of_several_blocks_keeps_its_rows_and_their_lines(tmp_path):
+    text = "node,t,x,y\n" + "".join(f"{k % 3},{k},{k},0\n" for k in range(2 * BLOCK + 5))
+    assert times_by_host(read(tmp_path, text))["1"] == list(range(1, 2 * BLOCK + 5, 3))
+    assert f':{2 * BLOCK + 7}: found "far"' in refusal(tmp_path, text + "0,9999,far,0\n")
 
 
 def test_a_number_sign_begins_a_name_or_a_skipped_row(tmp_path):
     assert read(tmp_path, "node,time,x,y\nbase,0,0,0\n#1,0,10,20\n#2,0,30,20\n# x").names == ["base", "#1", "#2"]
     movement = read(tmp_path, "node,time,x,y\n0,0,0,0\n#1,0,10,20\n2,0,30,20")
-    assert (movement.names, movement.assumptions) == (["0", "2"], ("rows that begin with # skipped (1)",))
+    assert (movement.names, codes(movement)) == (["0", "2"], ["guessed-reading"])
 
 
 def test_the_summary_lists_what_was_skipped(tmp_path):

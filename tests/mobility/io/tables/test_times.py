@@ -1,11 +1,18 @@
 """Dates, times of day and durations in tables."""
 
+import math
+
 import pytest
 
 from roamcast import mobility
 from roamcast.mobility.io.tables import dates
+from roamcast.mobility.io.tables.column import Cells
 from roamcast.mobility.io.values import iso
-from tests.support.inputs.traces import read, refusal, times_by_host
+from tests.support.inputs.traces import codes, read, refusal, times_by_host
+
+
+def unix_time(text, day_first):
+    return float(dates.unix_times(Cells([text]), day_first)[0])
 
 
 def track(times, heading="time"):
@@ -19,22 +26,36 @@ def track(times, heading="time"):
         "2020/12/08 12:00:05.25 PM UTC",
         "08.12.2020 12:00:05,25",
         "8.12.20, 7:00:05.25 GMT-05:00",
-        "12/8/2020 12:00:05:250",
+        "12/8/2020 12:00:05.250",
+        "2020-12-08-12:00:05.25",
+        "2020-12-08_12:00:05.25",
+        "12:00:05.25 12/08/2020",
+        "08-Dec-2020 14:00:05.25 UTC+2",
         "Tue Dec  8 12:00:05.25 UTC 2020",
     ],
 )
 def test_spellings_of_a_date(tmp_path, text):
-    assert iso(tmp_path, dates.unix_time(text, day_first=False)) == "2020-12-08T12:00:05.250000Z"
+    assert iso(tmp_path, unix_time(text, day_first=False)) == "2020-12-08T12:00:05.250000Z"
 
 
 def test_twelve_in_the_morning_is_midnight():
-    assert dates.unix_time("1970-01-01 12:00:05 AM", day_first=True) == 5
+    assert unix_time("1970-01-01 12:00:05 AM", day_first=True) == 5
 
 
-@pytest.mark.parametrize("text", ["May 3 10:00:00", "2026-05-03 10:00 CST", "13/05/2026 10:00", "2026-05-03 10:75:00"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "May 3 10:00:00",
+        "2026-05-03 10:00 CST",
+        "13/05/2026 10:00",
+        "2026-05-03 10:75:00",
+        "now",
+        "10:00:00",
+        "2026-05-01 10-00-10",
+    ],
+)
 def test_a_date_that_needs_a_guess_is_refused(text):
-    with pytest.raises(ValueError):  # noqa: PT011
-        dates.unix_time(text, day_first=False)
+    assert math.isnan(unix_time(text, day_first=False))
 
 
 @pytest.mark.parametrize(
@@ -59,6 +80,7 @@ def test_each_kind_of_time_is_recognized(tmp_path, times, duration):
     ("times", "key", "durations"),
     [
         (["01/02/2026 10:00", "01/03/2026 10:00"], "date_order", {"day": 28 * 86400, "month": 86400}),
+        (["3/4/2026 9:04:00 AM", "3/4/2026 9:06:00 AM"], "date_order", {"day": 120, "month": 120}),
         (["46145.5", "46145.75"], "time_unit", {"s": 0.25, "d": 6 * 3600}),
         (["10:30", "11:30"], "time_unit", {"h": 3600, "min": 60}),
     ],
@@ -94,8 +116,7 @@ def test_the_blocks_of_two_hosts_are_on_the_same_day(tmp_path):
 @pytest.mark.parametrize(
     ("times", "duration"),
     [
-        (["2026-05-01 10-00-10", "2026-05-01_10-01-30"], 80),
-        (["105958.00", "105959.00", "110000.00", "110001.00"], 3),
+        (["2026-03-14-10:00:00", "2026-03-14-10:00:10", "2026-03-14-10:00:20"], 20),
         (["100000", "100010", "100020"], 20),
         (["00:00:20", "00:00:10", "23:59:50"], 30),
     ],
@@ -120,8 +141,6 @@ def test_each_assumption_about_times_is_in_the_summary(tmp_path):
 
     assert first_phrase("13/05/2026 10:00", "13/05/2026 10:01") == "dates read as day/month/year"
     assert first_phrase("05/13/2026 10:00", "05/13/2026 10:01") == "dates read as month/day/year"
-    assert first_phrase("23:59:50", "00:00:10", "00:00:20") == "times of day taken to be after midnight (2)"
-    assert first_phrase("105958", "105959", "110000") == "times read as hhmmss"
     assert first_phrase("20260503105950", "20260503105959") == "times read as dates that begin with the year"
 
 
@@ -137,3 +156,35 @@ def test_a_heading_may_state_that_the_day_comes_first_and_a_zone_west_of_utc(tmp
 
 def test_a_stated_unit_keeps_numbers_from_being_read_as_a_clock(tmp_path):
     assert read(tmp_path, track(["105958", "105959", "110000"]), time_unit="s", time_zero="first").duration == 4042
+
+
+@pytest.mark.parametrize(
+    ("times", "format", "duration"),
+    [
+        (["2026-05-01 10-00-10", "2026-05-01 10-01-30"], "%Y-%m-%d %H-%M-%S", 80),
+        (["2026-05-01 10:00:10:250", "2026-05-01 10:00:11:500"], "%Y-%m-%d %H:%M:%S:%f", 1.25),
+        (["105958.00", "105959.00", "110000.00", "110001.00"], "%H%M%S", 3),
+        (["100050", "100105", "100118", "100130"], "%H%M%S", 40),
+        (["95959", "100001"], "%H%M%S", 2),
+        (["10h59", "11h01"], "%Hh%M", 120),
+    ],
+)
+def test_another_notation_needs_its_key(tmp_path, times, format, duration):
+    assert "time_format = " in refusal(tmp_path, track(times))
+    assert read(tmp_path, track(times), time_format=format, time_zero="first").duration == duration
+
+
+def test_an_invalid_notation_is_refused(tmp_path):
+    assert 'found the time_format "%Q"' in refusal(tmp_path, track(["a", "b"]), time_format="%Q")
+
+
+@pytest.mark.parametrize(
+    "times", [("23:59:50", "00:00:10"), ("10000", "10030", "10100"), ("46145,4166666667", "46145,4168981481")]
+)
+def test_a_guess_that_moves_a_time_is_a_warning(tmp_path, times):
+    assert codes(read(tmp_path, track(times))) == ["guessed-reading"]
+
+
+def test_the_start_and_the_end_may_each_have_a_column_of_dates(tmp_path):
+    rows = "ann,ben,2026-03-14,09:30:00,2026-03-14,10:15:00\nann,carl,2026-03-15,09:40:00,2026-03-15,10:00:00"
+    assert read(tmp_path, f"a,b,start date,start time,end date,end time\n{rows}").duration == 88_200

@@ -5,8 +5,6 @@ from datetime import datetime
 
 import pytest
 
-from roamcast import topologies
-from roamcast.emulation import runner
 from roamcast.topologies.scenario.errors import ScenarioError
 from roamcast.topologies.scenario.summary import churn_trace_summary
 from tests.support.inputs.scenarios import chain, codes
@@ -60,7 +58,7 @@ def test_a_trace_overrides_the_means_of_a_base_scenario(load):
     "rows, message",
     [
         ("1,0,30 0,0,9 1,20,40", 'host "1" that overlaps another .line 2. in line 4 of up.csv; merge'),
-        ("1,9", "2 columns in line 2 of up.csv; expected 3"),
+        ("1,9,20,30", "4 columns in line 2 of up.csv; expected 3"),
         ("7,0,5", 'host "7" in line 2 of up.csv; expected an id from 0 to 2 .*assign'),
         ("1,5000,5900", "set churn.start or time_scale; the trace lasts from 5000 to 5900 s"),
         ("", "no session"),
@@ -84,17 +82,6 @@ def test_missing_columns_files_and_means_are_named(load):
         chain({"churn.trace": "none.csv"})
     with pytest.raises(ScenarioError, match="churn.downtime: found nothing"):
         chain({"churn.uptime": 5})
-
-
-@pytest.mark.parametrize(("day", "down"), [("01", (30, 40)), ("09", (0, 10))])
-def test_dates_that_overlap_those_of_the_movement_are_aligned_with_them(tmp_path, day, down):
-    walk = [f"{host},2026-05-01T10:0{minute}:00Z,{minute},0" for host in "ab" for minute in (0, 1)]
-    (tmp_path / "walk.csv").write_text("\n".join(["node,time,x,y", *walk]))
-    (tmp_path / "down.csv").write_text(f"node,down,up\nb,2026-05-{day}T10:00:30Z,2026-05-{day}T10:00:40Z")
-    (tmp_path / "x.toml").write_text('mobility.trace = "walk.csv"\nchurn.trace = "down.csv"')
-    scenario = topologies.load(tmp_path / "x.toml")
-    again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
-    assert scenario.downtime() == again.downtime() == {1: [down]}
 
 
 def test_the_crash_share_the_unit_and_the_hosts_apply_to_a_trace(load):

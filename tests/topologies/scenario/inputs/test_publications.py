@@ -1,5 +1,6 @@
 """Reading and replaying a log of publications."""
 
+import gzip
 import json
 
 import pyarrow as pa
@@ -67,7 +68,7 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
         ("when,who,a\n1,0,1\n", "no columns named time and host"),
         ("time,host," + ",".join(f"{k:x}" for k in range(9000)), "9,002 columns in line 1"),
         ("time,host,a:word\n", 'the column "a:word"; expected one of :text, :number, :truth'),
-        ("time,host,a\n1,0\n", "2 columns in line 2 of log.csv; expected 3"),
+        ("time,a,host\n1,0\n", "2 columns in line 2 of log.csv; expected 3"),
         ("time,host,a\n-1,0,1\n", '"-1" in the column "time" in line 2'),
         ("time,host,a\n1,9,1\n", 'host "9" in line 2; expected an id from 0 to 1'),
         ("time,host,a\n1,carl,1\n", 'host "carl", which is not a host in line 2'),
@@ -248,3 +249,20 @@ def test_a_date_is_an_attribute_unless_the_times_need_it_and_na_is_missing_excep
 def test_a_quoted_value_in_a_filter_does_not_rename_a_column(tmp_path):
     scenario = logged(tmp_path, "time,host,Kind,Door\n12,a,door,1", "subscribe = [{ filter = 'kind = \"door\"' }]")
     assert scenario.logged_publications()[0].event == {"kind": "door", "Door": 1}
+
+
+def test_leading_zeros_make_text_and_a_row_may_lack_its_last_cells(tmp_path):
+    rows = logged(tmp_path, "time,host,door,level,note\n1,0,007,0.5,open\n2,0,12,0").logged_publications()
+    assert [row.event for row in rows] == [{"door": "007", "level": 0.5, "note": "open"}, {"door": "12", "level": 0}]
+
+
+@pytest.mark.parametrize("name", ["log.jsonl.gz", "log.ndjson"])
+def test_json_lines_are_known_by_their_content_and_limited(tmp_path, monkeypatch, name):
+    line = json.dumps({"time": 1, "host": 0, "event": {"a": 1}}).encode() + b"\n"
+    pack = gzip.compress if name.endswith(".gz") else bytes
+    monkeypatch.setattr(publications, "MAX_ROWS", 10)
+    (tmp_path / name).write_bytes(pack(line * 2))
+    assert len(publications.read(tmp_path / name, Naming(None, 1)).rows) == 2
+    (tmp_path / name).write_bytes(pack(line * 100))
+    with pytest.raises(InputError, match="more than 10 lines"):
+        publications.read(tmp_path / name, Naming(None, 1))

@@ -1,0 +1,67 @@
+"""Meshtastic's range test, a row for each packet with the positions of both ends: docs/reference/formats/gps.md."""
+
+from collections import Counter
+
+import numpy as np
+
+from roamcast.mobility.io.base import Format, Match, Source
+from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.samples import GAP_OPTIONS, NO_FIX, Samples
+from roamcast.mobility.io.tables.headings import roles_by_heading
+from roamcast.mobility.io.tables.table import Kind, Table, read_table
+from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.movement import Movement
+
+RECEIVER = "receiver"  # the file does not name it
+_NEEDED = {
+    "time": "time",
+    "sender": "from",
+    "tx_lat": "senderlat",
+    "tx_lon": "senderlong",
+    "rx_lat": "rxlat",
+    "rx_lon": "rxlong",
+}
+_KIND = Kind(
+    roles=roles_by_heading(_NEEDED | {"date": "date", "host": "sendername"}),
+    select=lambda index, headings: index if index.keys() >= _NEEDED.keys() else {},
+    missing="of a range test",
+    hint="expected time, from, sender lat, sender long, rx lat and rx long",
+    may_break_off=True,
+    has_unused_columns=True,
+)
+
+
+def _read(source: Source) -> Movement:
+    table = read_table(source.path, source, _KIND)
+    times = TimeReader(lambda: [table]).moments(table, "time", [None] * len(table.lines))
+    seconds = table.columns["time"].require(times.seconds).tolist()
+    samples = Samples(source)
+    for end, hosts in (("tx", _senders(table)), ("rx", [RECEIVER] * len(seconds))):
+        points = np.column_stack([table.numbers(table.columns[f"{end}_{axis}"]) for axis in ("lon", "lat")])
+        for line, host, time, point in zip(table.lines, hosts, seconds, points):
+            samples.declare(line, host)
+            if np.isnan(point).any() or not point.any():
+                source.count(NO_FIX)
+            else:
+                samples.add(line, host, time, *point)
+    return samples.movement(degrees=True, stay=True, recorded=True)
+
+
+def _senders(table: Table) -> list[str]:
+    """Return each row's sender by its name, or by its number if it has no name of its own."""
+    numbers = table.columns["sender"].cells
+    names = {
+        number: name for number, name in zip(numbers, table.columns.get("host", table.columns["sender"]).cells) if name
+    }
+    uses = Counter([*names.values(), RECEIVER])
+    return [names[number] if uses[names.get(number, "")] == 1 else number for number in numbers]
+
+
+FORMAT = Format(
+    name="meshtastic",
+    title="Meshtastic's range test",
+    endings=(),
+    recognize=lambda head: Match.SURE if _KIND.has_header(head) else Match.NO,
+    read=_read,
+    options=(*GAP_OPTIONS, *TABLE_OPTIONS, "truncated"),
+)

@@ -1,0 +1,59 @@
+"""Workbooks, JSON, and the limits of each container. tests/topologies/test_users_tables.py has each kind in each."""
+
+import json
+
+import pytest
+
+from roamcast import mobility
+from roamcast.mobility import Options, TraceError
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.tables.containers import Container
+from tests.support.inputs.tables import write_workbook
+from tests.support.inputs.traces import codes, refusal, times_by_host
+
+ROWS = [["node", "time", "x", "y"], [7, 0, 1, 2], [7, 2.5, 3, 4]]
+
+
+def test_the_first_sheet_with_rows_is_read_and_a_further_one_is_a_warning(tmp_path):
+    write_workbook(tmp_path / "one", [], ROWS, [])
+    write_workbook(tmp_path / "two", ROWS, [["notes"]])
+    one, two = (mobility.read(tmp_path / name) for name in ("one", "two"))
+    assert times_by_host(one) == times_by_host(two) == {"7": [0, 2.5]}
+    assert (codes(one), codes(two)) == ([], ["guessed-reading"])
+
+
+def test_an_error_names_the_row_of_the_sheet(tmp_path):
+    write_workbook(tmp_path / "x.xlsx", [[], [], *ROWS, [7, 9, "far", 0]])
+    with pytest.raises(TraceError, match=':6: found "far"'):
+        mobility.read(tmp_path / "x.xlsx")
+
+
+def test_a_sheet_with_a_far_cell_and_a_damaged_workbook_are_refused(tmp_path):
+    write_workbook(tmp_path / "x.xlsx", ROWS, corner="XFD1048576")
+    with pytest.raises(TraceError, match="more than 10,000,000 cells, up to XFD1048576"):
+        mobility.read(tmp_path / "x.xlsx")
+    assert "save it as CSV" in refusal(tmp_path, b"\xd0\xcf\x11\xe0" + bytes(600), "x.xls")
+
+
+def test_json_with_ever_new_keys_is_refused(tmp_path):
+    rows = [{"time": k, "x": 0, "y": 0, f"key{k}": 1} for k in range(20_000)]
+    assert ":998: found more than 1,000 keys" in refusal(tmp_path, json.dumps(rows))
+
+
+def test_an_error_names_the_line_of_json_lines(tmp_path):
+    row = '{"time": 0, "x": 1, "y": 2}\n'
+    assert ":4: found invalid or truncated JSON" in refusal(tmp_path, f"{row}\n{row}{row[:9]}")
+
+
+@pytest.mark.parametrize("line", ["1,2,3\n", "1,2,3\r", '{"time": 1}\n'])
+def test_too_many_lines_are_refused_before_any_is_parsed(tmp_path, line):
+    (path := tmp_path / "x").write_text(line * 200, newline="")
+    with pytest.raises(TraceError, match="more than 100 lines"):
+        Container(Source(path, (path,), Options()), lambda cells: False, max_rows=100).rows(path)
+
+
+def test_notes_in_a_folder_do_not_hide_the_hosts_files(tmp_path):
+    (tmp_path / "ann.csv").write_text("time,x,y\n0,1,2\n9,3,4")
+    (tmp_path / "notes.json").write_text('[{"weather": "dry"}]')
+    write_workbook(tmp_path / "notes.xlsx", [["weather"], ["dry"]])
+    assert mobility.read(tmp_path).names == ["ann"]

@@ -1,0 +1,40 @@
+"""A run whose log or churn an earlier release read by a guess is repeated with that reading."""
+
+import json
+
+import pytest
+
+from roamcast import topologies
+from roamcast.topologies.scenario.errors import ScenarioError
+
+SCENARIO = "generated = true\nrun.duration = 200\nhosts.count = 2\nmobility.area = [9, 9]\n"
+
+
+def load(folder, key, content, format=1):
+    (folder / "copy.csv").write_bytes(content.encode("cp1252"))
+    (folder / "manifest.json").write_text(json.dumps({"roamcast": "0.4.0", "format": format}))
+    (folder / "scenario.toml").write_text(f'{SCENARIO}{key} = "copy.csv"')
+    return topologies.load(folder / "scenario.toml")
+
+
+@pytest.mark.parametrize(
+    ("rows", "times", "values"),
+    [
+        ("1;0;Tür\n2;1;Öl", [1, 2], ["Tür", "Öl"]),
+        ("1;0;1,050\n2;1;1,125", [1, 2], [1.05, 1.125]),
+        ("1;0;007\n2;1;12", [1, 2], [7, 12]),
+        ("02/01/2020 23:59:50;0;1\n02/02/2020 0:00:10;1;2", [0, 20], [1, 2]),
+        ("105958;0;1\n105959;1;2\n110000;1;3", [0, 1, 2], [1, 2, 3]),
+        ("2026-05-01_10-00-10;0;1\n2026-05-01_10-01-30;1;2", [0, 80], [1, 2]),
+    ],
+)
+def test_a_stored_log_keeps_its_reading(tmp_path, rows, times, values):
+    log = load(tmp_path, "workload.log", f"time;host;a\n{rows}").logged_publications()
+    assert ([row.time for row in log], [row.event["a"] for row in log]) == (times, values)
+
+
+def test_stored_churn_keeps_its_reading_but_a_newer_run_has_its_keys(tmp_path):
+    churn = "node,down,up,cause\n1,3/4/2026 9:04:00,3/4/2026 9:06:00,Tür"
+    assert load(tmp_path, "churn.trace", churn).downtime() == {1: [(0, 120)]}
+    with pytest.raises(ScenarioError, match="encoding = "):
+        load(tmp_path, "churn.trace", churn, format=2)
