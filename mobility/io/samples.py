@@ -12,7 +12,7 @@ from roamcast.mobility.geo import Origin, origin_of
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import MAX_SPEED
 from roamcast.mobility.io.textfile import MAX_HOSTS, MAX_MAGNITUDE, FormatMismatch, TraceError, base_name
-from roamcast.mobility.io.values import quote
+from roamcast.mobility.io.values import is_printable, quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
@@ -56,7 +56,7 @@ class Samples:
         if host in self._hosts:
             if once:
                 raise TraceError(path, line, f"found host {quote(host)} a second time; give each host its own name")
-        elif not 0 < len(host) <= MAX_NAME or not host.isprintable():
+        elif not 0 < len(host) <= MAX_NAME or not is_printable(host):
             raise TraceError(path, line, f"found host {quote(host)}; expected 1 to {MAX_NAME} printable characters")
         elif len(self._hosts) == MAX_HOSTS:
             raise TraceError(path, line, f"found more than {MAX_HOSTS} hosts; give at most that many")

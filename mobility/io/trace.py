@@ -13,7 +13,7 @@ from roamcast.mobility.io.base import Files, Format, Source, Target
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.registry import FORMATS
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, write_files
-from roamcast.mobility.io.values import quote
+from roamcast.mobility.io.values import is_printable, quote
 from roamcast.mobility.movement import Movement
 
 STEP = 1.0  # s between written samples, by default
@@ -42,7 +42,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
             raise TraceError(error.path, error.line, f"looks like {guess[0]}; {guess[1]}") from None
         raise
     for name in (*movement.names, *source.unplaced):
-        if not name.isprintable():
+        if not is_printable(name):
             raise TraceError(path, None, f"found host {quote(name)}; expected printable characters")
     source.count(f"folder entries other than {chosen.name} skipped", len(skipped))
     if validated.origin:

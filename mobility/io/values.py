@@ -29,6 +29,11 @@ def is_number(word: str) -> bool:
     return word.isascii() and "_" not in word  # float() takes 1_000 and digits of all scripts
 
 
+def is_printable(name: str) -> bool:
+    """Return whether a name has no control characters. Emoji and Persian need joiners, which Python counts as such."""
+    return re.sub("[\u00a0\u200c\u200d]", "", name).isprintable()
+
+
 def quote(word: str) -> str:
     """Return a word from a file in quotes, shortened and printable, for a message."""
     return '"' + "".join(character if character.isprintable() else "?" for character in word[:40]) + '"'

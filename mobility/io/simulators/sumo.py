@@ -70,12 +70,13 @@ def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
 
 def _tagged(headings: Sequence[str]) -> list[str]:
     """Return the headings with the tags that `--output.column-header plain` leaves out."""
-    is_plain = list(headings[:4]) == ["time", "id", "x", "y"] and "type" in headings and {"lane", "edge"} & {*headings}
-    return ["timestep_time", *(f"vehicle_{name}" for name in headings[1:])] if is_plain else list(headings)
+    headings = [heading.strip().lower() for heading in headings]
+    is_plain = headings[:4] == ["time", "id", "x", "y"] and "type" in headings and {"lane", "edge"} & {*headings}
+    return ["timestep_time", *(f"vehicle_{name}" for name in headings[1:])] if is_plain else headings
 
 
 def _is_header(cells: Sequence[str]) -> bool:
-    return len(cells) > 1 and _tagged(cells)[0] == "timestep_time"
+    return len(cells) > 1 and "timestep_time" in _tagged(cells)
 
 
 def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
@@ -94,7 +95,7 @@ def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
         if len(cells) != len(columns):
             error = Truncated if len(cells) < len(columns) and next(rows, None) is None else TraceError
             raise error(path, line, f"found {len(cells)} columns instead of {len(columns)}; give complete rows")
-        row = dict(zip(columns, cells))
+        row = dict(zip(columns, map(str.strip, cells)))
         time = _time(path, line, row["timestep_time"])
         if step is None or time != step.time:
             if step:
@@ -237,7 +238,7 @@ FCD_CSV = replace(
     name="fcd-csv",
     title="SUMO's floating car data (FCD, CSV or Parquet)",
     endings=(".fcd.csv",),
-    recognize=lambda head: sure_if(any(map(_is_header, head_rows(head, _is_header)[:1]))),
+    recognize=lambda head: sure_if(any(map(_is_header, head_rows(head, _is_header)))),
     read=partial(_read, _csv_snapshots),
     write=_write_csv,
     capabilities=replace(FCD.capabilities, names=rf"[\w.:#/-]{{1,{MAX_NAME}}}", degrees="never"),

@@ -252,7 +252,8 @@ def _take_units(table: Table, body: list[Row], index: Mapping[str, int]) -> dict
     """Remove a row of units below the header, and return them by column."""
     cells = dict(enumerate(body[0][1])) if body and table.header else {}
     units = {column: cells.get(column, "").strip(" ()[]-") for role, column in index.items() if role not in _HOST_ROLES}
-    if any(map(is_value, units.values())) or not any(map(is_unit, units.values())):
+    has_only_dashes = cells and not "".join(cells.values()).strip(" -")
+    if any(map(is_value, units.values())) or not (has_only_dashes or any(map(is_unit, units.values()))):
         return {}
     del body[0]
     return units

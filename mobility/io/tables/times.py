@@ -199,6 +199,8 @@ def takes_dates(times: Column, days: Column, format: str | None = None) -> bool:
 
 def _day_alone(cell: str) -> str:
     day = re.sub(r"[ T]\d\d?:.*", "", cell)  # spreadsheets add 00:00:00
+    if len(day) == 5 and day.isdecimal():  # a spreadsheet's date
+        return str(np.datetime64(int(day) - _SERIAL_1970, "D"))
     return f"20{day}" if len(day) == 6 and day.isdecimal() else day  # yymmdd
 
 

@@ -8,10 +8,11 @@ An empty cell is a missing attribute. A column's type (number, boolean or text) 
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
 numeric filter never matches text. The strings of a Parquet file or a JSON list are text, and so is a column with "007".
 
-JSON Lines with an object `event` have the keys of `_JsonRow` instead. `fleet collect` writes these.
+JSON rows with an object `event` have the keys of `_JsonRow` instead. `fleet collect` writes these.
 The ONE's message files are recognized by their content.
 """
 
+import json
 import math
 import os
 import re
@@ -26,9 +27,10 @@ from pydantic import Field, ValidationError
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.base import Head, Source
+from roamcast.mobility.io.jsonfile import read_json
 from roamcast.mobility.io.tables import delimited, headings
 from roamcast.mobility.io.tables.column import Cells, Column, is_numeric
-from roamcast.mobility.io.tables.containers import Container, check_length
+from roamcast.mobility.io.tables.containers import Container, check_length, container_of
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table
 from roamcast.mobility.io.tables.times import TimeReader, Times, takes_dates
 from roamcast.node.schema.strict_parsing import loses_precision
@@ -108,7 +110,7 @@ def format_of(path: Path) -> str:
     """Return "csv", "jsonl" or, for a message file of The ONE, "events"."""
     if os.path.isdir(path):
         return "csv"
-    if re.match(r'\s*\{.*"event"\s*:\s*\{', Head(path).text):
+    if re.match(r'(\s*\{.*|\s*\[\s*\{[\s\S]*)"event"\s*:\s*\{', Head(path).text):
         return "jsonl"
     return "events" if one_messages.is_message_file(path) else "csv"
 
@@ -157,6 +159,8 @@ def _read_messages(path: Path, naming: Naming) -> list[Publication]:
 def _read_json_lines(source: Source, naming: Naming) -> tuple[Times, list[Publication]]:
     check_length(source.path, MAX_ROWS)
     texts = delimited.lines_of(source.path, source.options.encoding)
+    if container_of(Head(source.path)) == "json":
+        texts = map(json.dumps, read_json(source.path, source.options.encoding))
     rows = {line: _parse_json_row(line, text) for line, text in enumerate(texts, 1) if text.strip()}
     lines = list(rows)
     column = Column(source.path, "time", None, Cells(str(row.time).replace("\0", "") for row in rows.values()), lines)

@@ -244,3 +244,8 @@ def test_a_character_or_a_row_that_the_head_of_a_file_cuts_does_not_hide_its_for
 def test_a_heading_with_a_zone_is_no_row_of_values(tmp_path, zone):
     text = f"who,when ({zone}),east,north\nann,2026-05-01 10:00:00,0,0\nann,2026-05-01 10:00:20,30,40\n"
     assert times_by_host(read(tmp_path, text, columns="node,time,x,y")) == {"ann": [0, 20]}
+
+
+def test_a_row_of_dashes_is_skipped_and_a_name_may_have_joined_emoji(tmp_path):
+    name = "Ann \U0001f469\u200d\U0001f527"
+    assert times_by_host(read(tmp_path, f"node,time,x,y\n,-,-,-\n{name},0,1,2\n{name},9,3,4")) == {name: [0, 9]}

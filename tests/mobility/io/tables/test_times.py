@@ -144,8 +144,9 @@ def test_each_assumption_about_times_is_in_the_summary(tmp_path):
     assert first_phrase("20260503105950", "20260503105959") == "times read as dates that begin with the year"
 
 
-def test_a_column_of_dates_loses_the_midnight_that_a_spreadsheet_adds(tmp_path):
-    movement = read(tmp_path, "date;time;x;y\n2026-05-01 00:00:00;10:20:30;1;2\n")
+@pytest.mark.parametrize("day", ["2026-05-01 00:00:00", "46143"])
+def test_a_column_of_dates_may_be_a_spreadsheets(tmp_path, day):
+    movement = read(tmp_path, f"date;time;x;y\n{day};10:20:30;1;2\n")
     assert iso(tmp_path, movement.time_offset) == "2026-05-01T10:20:30Z"
 
 

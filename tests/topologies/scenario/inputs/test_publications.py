@@ -266,3 +266,8 @@ def test_json_lines_are_known_by_their_content_and_limited(tmp_path, monkeypatch
     (tmp_path / name).write_bytes(pack(line * 100))
     with pytest.raises(InputError, match="more than 10 lines"):
         publications.read(tmp_path / name, Naming(None, 1))
+
+
+def test_a_json_list_may_have_the_rows_of_json_lines(tmp_path):
+    rows = [{"time": time, "host": 0, "event": {"a": time}} for time in (1, 2)]
+    assert stored(tmp_path / "log.json", rows) == [{"a": 1}, {"a": 2}]
