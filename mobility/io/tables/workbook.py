@@ -4,6 +4,7 @@ import io
 import re
 import zipfile
 import zlib
+from collections.abc import Iterable
 from datetime import timedelta
 from pathlib import Path
 
@@ -34,7 +35,8 @@ def read_rows(path: Path, source: Source) -> Rows:
             return
         if next(sheets, None):
             source.guess(f"only the sheet {quote(sheet.name)} is read", "save the table in a workbook of its own")
-        for line, values in enumerate(sheet.iter_rows(preserve_errors=True), 1):
+        rows: Iterable[Iterable[object]] = sheet.iter_rows(preserve_errors=True)
+        for line, values in enumerate(rows, 1):
             yield line, list(map(_to_text, values))
     except CalamineError, zipfile.BadZipFile, zlib.error, EOFError, OSError, RuntimeError, ValueError:
         raise TraceError(path, None, "not a workbook, or a damaged or encrypted one; save it as CSV") from None
