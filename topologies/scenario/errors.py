@@ -210,9 +210,7 @@ def _hint(kind: str, context: Mapping[str, Any]) -> str:
         name, text = bounds[kind]
         value = context[name]
         if kind == "string_pattern_mismatch":
-            return "expected " + (
-                "1 to 256 characters on one line" if value == NAME else "a name without control characters"
-            )
+            return "expected " + ("a name on one line" if value == NAME else "a name without control characters")
         return text.format(f"{value:g}" if isinstance(value, float) else value)
     if kind == "literal_error":
         return f"expected {context['expected']}".replace("'", '"')

@@ -240,7 +240,7 @@ ONE_PROBLEM = [
     ),
     (
         {"hosts": 'names = ["", "c", "d"]'},
-        'hosts.names[0]: found ""; expected 1 to 256 characters on one line',
+        'hosts.names[0]: found ""; expected a name on one line',
     ),
     # values that do not go together
     (
