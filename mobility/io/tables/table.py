@@ -152,7 +152,8 @@ def _parts(path: Path, source: Source) -> Sequence[Path]:
     """Return a file, or the parts in a folder without markers such as Spark's _SUCCESS. Raises TraceError."""
     if not os.path.isdir(path):
         return [path]
-    return [file for file in (list_folder(path) if path in source.files else source.files) if file.name[0] != "_"]
+    files = list_folder(path) if path in source.files else source.files
+    return [file for file in files if file.name[0] != "_"]
 
 
 def read_table(path: Path, source: Source, kind: Kind) -> Table:
