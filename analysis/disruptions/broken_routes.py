@@ -102,7 +102,7 @@ class RouteFinder:
     def _episode_of(self, wait: Wait, previous: Wait | None) -> Episode | None:
         if wait.reason == "radio":  # A host that has just returned also misses frames that nobody repeats for it.
             join = self._last_join(wait, max(wait.last_served, wait.due - 2 * self._in_flight))
-            return join.episode if join and join.episode.is_return_of(wait) else None
+            return join.episode if join and join.episode.is_return_of(wait.source, wait.node) else None
         if wait.reason not in _SYMPTOMS:
             return None
         is_routed = self._is_routed(wait)

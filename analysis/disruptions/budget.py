@@ -55,8 +55,9 @@ def split_budget(
 def _shares(wait: Wait, disruption: Mapping[str, Any] | None, evidence: Evidence) -> Shares:
     """Return the parts of an avoidable wait."""
     episode = wait.episode
-    if episode and episode.is_return_of(wait) and (episode.broke <= wait.due or wait.reason in (None, "node_down")):
-        return {"return": 1.0}
+    if episode and episode.is_return_of(wait.source, wait.node):
+        if episode.broke <= wait.due or wait.reason in (None, "node_down"):
+            return {"return": 1.0}
     if wait.reason in _PART_BY_REASON:
         return {_PART_BY_REASON[wait.reason]: 1.0}
     if wait.reason == "no_end_to_end_path":  # With a path, one of its links was one-way.

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from roamcast.analysis.disruptions.host_sets import HostSet
     from roamcast.analysis.disruptions.service import ServiceLink
-    from roamcast.analysis.disruptions.waits import Wait
 
 type Span = tuple[float, float]  # a start and an end
 
@@ -63,9 +62,9 @@ class Episode:
     def gaps_by_end(self) -> list[Gap]:
         return sorted(self.gaps, key=lambda gap: gap.closed)
 
-    def is_return_of(self, pair: Wait) -> bool:
-        """Return whether the episode is the absence of the pair's own publisher or subscriber."""
-        return self.kind in ("host", "startup") and self.host in (pair.source, pair.node)
+    def is_return_of(self, publisher: int, subscriber: int) -> bool:
+        """Return whether the episode is the absence of one of a pair's own hosts."""
+        return self.kind in ("host", "startup") and self.host in (publisher, subscriber)
 
 
 def times_with_path(gaps: Iterable[Gap], end: float) -> list[Span]:

@@ -182,11 +182,12 @@ def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float)
     columns: Row = {}
     is_route = episode.kind == "route"
     spans = _interrupted(waits, since=broke) if is_route else times_with_path(episode.gaps, end)
-    relayed = [wait for wait in waits if wait.due < end and not episode.is_return_of(wait)]
+    own = {wait for wait in waits if episode.is_return_of(wait.source, wait.node)}
+    relayed = [wait for wait in waits if wait.due < end and wait not in own]
     if is_without_tree and episode.kind == "host" and relayed:
         spans += _interrupted(relayed, since=None if any(gap.lost_link for gap in episode.gaps) else broke)
         columns["bypassed"] = _resumption(relayed)
-    afterwards = [wait for wait in waits if wait.due >= end and (is_without_tree or episode.is_return_of(wait))]
+    afterwards = [wait for wait in waits if wait.due >= end and (is_without_tree or wait in own)]
     spans += _interrupted(afterwards, since=end)
     served = max([end, *(stop for _, stop in spans)])
     columns["seconds"] = round(served - broke, 6)
