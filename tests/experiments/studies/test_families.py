@@ -82,4 +82,6 @@ def test_serve_shows_the_report(folder, served, page):
     assert page in index
     back_link = '<a id="back" href="/">← all runs</a>'.encode()
     assert (back_link in report) == bool(page)
-    assert report.replace(back_link, b"") == (folder / "studies/speed/report.html").read_bytes()
+    location = f'<meta name="folder" content="{(folder / "studies/speed").resolve()}">'.encode()
+    assert location in report
+    assert report.replace(back_link, b"").replace(location, b"") == (folder / "studies/speed/report.html").read_bytes()
