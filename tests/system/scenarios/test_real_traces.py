@@ -18,6 +18,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.tables.links import LINKS
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from tests.support import runs
+from tests.support.inputs.tables import write_workbook
 
 TRACES = Path(__file__).resolve().parents[2] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())
@@ -36,6 +37,18 @@ NO_MOVEMENT = (
     "ns2/sumo30.ns2config.tcl",
 )
 NO_REAL_FILE = ("gpsd", "parquet", "contacts")
+WALK = [("time", "x", "y"), (0, 10, 20), (4, 18, 20), (9, 18, 40)]
+# The formats of which there is no real file, and which Roamcast cannot write. A workbook gets the rows of WALK.
+MADE_UP = {
+    "netanim": '<anim ver="netanim-3.108" filetype="animation" >\n<node id="0" sysId="0" locX="10" locY="20" />\n'
+    + "".join(f'<nu p="p" t="{step / 4}" id="0" x="{10 + step}" y="20" />\n' for step in range(20))
+    + "</anim>\n",
+    "json": "\n".join(json.dumps(dict(zip(WALK[0], row))) for row in WALK[1:]),
+    "ion": "a contact +5 +25 7 8 125000\na contact +5 +25 8 7 125000\n",
+    "meshtastic": "date,time,from,sender name,sender lat,sender long,rx lat,rx long,rx elevation,rx snr,distance\n"
+    + "".join(f"2026-05-03,10:00:0{s},11,Base,47.5,9.7,47.5000{s},9.7,410,8.0,{s}\n" for s in (0, 4, 8)),
+    "workbook": None,
+}
 
 
 def traces(folder: Path) -> list[str]:
@@ -102,7 +115,9 @@ def smallest() -> dict[str, str]:
 
 
 @pytest.mark.extended_after(4)
-@pytest.mark.parametrize("format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, "graph", "links")])
+@pytest.mark.parametrize(
+    "format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, *MADE_UP, "graph", "links")]
+)
 def test_one_file_of_each_format(tmp_path, smallest, format):
     _replay_real(smallest[format], tmp_path)
 
@@ -114,6 +129,18 @@ def test_a_written_file_where_no_real_one_is_available(tmp_path, format):
     radius = 250 if mobility.FORMATS[format].capabilities.motion == "contacts" else None
     mobility.write(movement, tmp_path / "trace", format, radius=radius)
     replay(tmp_path / "trace", {"format": format}, tmp_path)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("format", MADE_UP)
+def test_a_made_up_file_where_none_can_be_written(tmp_path, format):
+    path = tmp_path / "trace"
+    if format == "workbook":
+        write_workbook(path := tmp_path / "trace.xlsx", WALK)
+    else:
+        path.write_text(MADE_UP[format])
+    assert mobility.format_of(path) == format
+    replay(path, {}, tmp_path)
 
 
 @pytest.mark.extended

@@ -345,7 +345,7 @@ def test_every_message_of_recovery_has_a_size():
     unused |= {"BackfillOffer", "EventRequest", "Late"}  # nor backfill
     unused |= {"Heartbeat", "LogRequest", "LogReply", "PublisherSearch", "PublisherFound"}  # nor durable subscriptions
     unused |= {"DurableFilters"}
-    unused |= {"Contact", "CarryOffer", "EventRequest"}  # nor carrying
+    unused |= {"Contact", "CarryOffer", "EventRequest", "Evicted"}  # nor carrying
     unused |= {"MplSummary", "MplRequest"}  # these need a radio
     assert recovering - unused | {"TaggedEvent"} == {kind.__name__ for kind in COUNTED}
     numbered = [(7, 1, (3, 4, 5)), (8, 1, (9,))]

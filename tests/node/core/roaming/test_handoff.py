@@ -10,6 +10,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.core.roaming.buffer import Entry
 from roamcast.node.core.roaming.session import MAX_RECENT, Phase, Session
+from roamcast.node.device import STOP_DEADLINE
 from roamcast.node.layers.planned_stop.steps import DEADLINE
 from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_world import APP, DEVICE, broker_of, last_record, published, world_with_device
@@ -335,6 +336,7 @@ def test_a_stopping_device_records_unsent_events():
     world.run(6.0)
     events = published(world, 3, host=DEVICE)
     world.sim.stop(DEVICE)
+    world.run(STOP_DEADLINE)  # in which it waits for a broker
     dropped = [(record["event"], record["reason"]) for *_, record in world.kinds("publication_dropped")]
     assert dropped == [(str(event), "stopped") for event in events]
 
