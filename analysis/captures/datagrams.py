@@ -128,9 +128,8 @@ def claimed_version(payload: bytes) -> int | None:
 def is_encrypted(payload: bytes, wire: Wire | None = None) -> bool:
     """`wire` is as for `decode_datagram`."""
     version = claimed_version(payload)
-    if version is None:
+    if version is None or not (flags := payload[_FLAGS_OFFSET]):
         return False
-    flags = payload[_FLAGS_OFFSET]
     return any(flags & one.flags["authenticated"] and flags & one.flags["encrypted"] for one in wires_of(version, wire))
 
 

@@ -103,21 +103,25 @@ class Unwrapper:
 
     def types(self, payload: bytes) -> list[str]:
         """Return the types of a datagram's messages."""
-        return [self._content(value)[0] for value in self._decode(payload)]
+        return [self._type(self._innermost(value)) for value in self._decode(payload)]
 
     def unwrap(self, sent: Sent) -> Iterator[Message]:
         """Yield the messages of a datagram. Each sender's datagrams must come in order of time."""
         if not (values := self._decode(sent.payload)):
             return
         t = sent.times[0]
-        last_type, last = self._named(values[-1])
-        recipient = last["recipient"] if last_type == "ADDRESSED" else sent.recipient  # a broadcast for one host
+        recipient = sent.recipient
+        if self._specs[values[-1][0]].name == "ADDRESSED":  # a broadcast for one host
+            recipient = self._named(values[-1])[1]["recipient"]
         sizes = [len(cbor2.dumps(value)) for value in values[1:]]
         sizes.insert(0, len(sent.payload) - sum(sizes))
         for value, size in zip(values, sizes, strict=True):
             recipients, numbers = self._addressing(value, sent.sender, recipient)
-            is_repeated = any(number in self._first_sent for number in numbers)
-            first_sent = min((self._first_sent.setdefault(number, t) for number in numbers), default=t)
+            is_repeated = False
+            first_sent = t
+            for number in numbers:
+                is_repeated |= number in self._first_sent
+                first_sent = min(first_sent, self._first_sent.setdefault(number, t))
 
             name, fields = self._content(value)
             if name in _FRAGMENTS and numbers:
@@ -147,11 +151,20 @@ class Unwrapper:
 
     def _content(self, message: list[Any]) -> tuple[str, dict[str, Any]]:
         """Return the `Message.type` and the fields of what the envelopes hold."""
+        message = self._innermost(message)
+        return self._type(message), self._named(message)[1]
+
+    def _innermost(self, message: list[Any]) -> list[Any]:
         while "message" in (names := self._fields[message[0]]):
             message = message[1 + names.index("message")]
-        name, fields = self._named(message)
-        purpose = fields["kind"].rpartition(".")[0] if name == "STRATEGY_CONTROL" else ""
-        return purpose or name, fields
+        return message
+
+    def _type(self, message: list[Any]) -> str:
+        name = self._specs[message[0]].name
+        if name != "STRATEGY_CONTROL":
+            return name
+        purpose: str = self._named(message)[1]["kind"].rpartition(".")[0]
+        return purpose or name
 
     def _named(self, message: list[Any]) -> tuple[str, dict[str, Any]]:
         """Return a message's type, and its fields by name."""
