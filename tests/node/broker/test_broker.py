@@ -365,7 +365,7 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
     assert sent > 500
     world.run(40.0)
     assert_one_tree(world)
-    world.run(60.0)  # digests and snapshots repair what forged channel messages did
+    world.run(world.config.client_age)  # forged sessions expire, and digests repair what other forgeries did
     assert_one_tree(world)
     for broker in world.brokers.values():
         local = {f"x = {node}" for node in range(4)}
