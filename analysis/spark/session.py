@@ -31,6 +31,7 @@ from roamcast.analysis.spark import (
     shared_server,
     versions,
 )
+from roamcast.migrations.tables import successor_advice
 from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
@@ -287,7 +288,9 @@ def _translate(error: Exception) -> AnalysisError:
         return AnalysisError(f"a Spark task failed: {python_errors[-1][:MAX_MESSAGE]}")
     java_error = re.search(r"(?m)^: (.+)", text) if isinstance(error, Py4JJavaError) else None
     message = re.sub(r" SQLSTATE: \w+", "", java_error[1] if java_error else text.partition("\n")[0]).rstrip("; ")
-    if "TABLE_OR_VIEW_NOT_FOUND" in message:
+    if missing := re.search(r"TABLE_OR_VIEW_NOT_FOUND[^`]*`([^`]+)`", message):
+        if advice := successor_advice(missing[1]):
+            return AnalysisError(f"{missing[1]}: no such table; {advice}")
         message = f'{message.partition(" Verify")[0]} The query "SHOW TABLES" lists them all.'
     prefix = "invalid query" if isinstance(error, AnalysisException) else "Spark failed"
     return AnalysisError(f"{prefix}: {message[:MAX_MESSAGE]}")

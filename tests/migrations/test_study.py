@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 import shutil
 import threading
 from collections import Counter
@@ -16,10 +17,11 @@ from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.io import catalog
 from roamcast.analysis.io.schema import RUN_TABLES
 from roamcast.analysis.live.server import HOST, ReportServer, find_studies, list_runs
+from roamcast.analysis.sql import NAMES
 from roamcast.cli.commands.serve import render_report
 from roamcast.migrations import metrics
 from roamcast.migrations.studies import VERSION_KEY
-from roamcast.migrations.tables import TABLES, table_names
+from roamcast.migrations.tables import TABLES, successor_advice, table_names
 from tests.migrations.writers import study as writer
 from tests.support.command import here
 from tests.support.inputs.study import sweep_in_turn
@@ -169,6 +171,27 @@ def test_queries_find_the_stored_ratios_beside_new_runs(archive, stored, fresh, 
     if archive in WITH_RECORDS:
         kept = roamcast.load(stored / "kept")
         assert kept.sql("SELECT ratio FROM delivery_ratio").first().ratio == kept.runs[0].metrics["ratio"]
+
+
+def test_each_removed_table_names_a_successor_that_exists():
+    for name in set(table_names()) - set(NAMES):
+        assert re.match(r"its successor is (\w+)", successor_advice(name))[1] in NAMES
+    assert [name for name in NAMES if successor_advice(name)] == []
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("name", "successor"), [("outages", "disruptions"), ("Moves", "handoffs"), ("replayed", "backfilled")]
+)
+def test_a_query_for_a_removed_table_names_its_successor(name, successor, fresh, spark, tmp_path):
+    message = f"{name}: no such table; its successor is {successor}"
+    results = roamcast.load(fresh)
+    for read in (results.table, results.to_pandas):
+        with pytest.raises(roamcast.AnalysisError, match=message):
+            read(name)
+    done = here("sql", fresh, f"SELECT count(*) FROM runs, {name}", cwd=tmp_path)
+    assert done.returncode == 2
+    assert message in done.stderr
 
 
 @pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)

@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcast.migrations import metrics
 from roamcast.migrations.formats import Format
+from roamcast.migrations.renames import RENAMES
 
 # Raise the version when a table or a counting rule changes. Runs that have their records are then analysed again.
 TABLES = Format("tables and studies", 23)
@@ -22,6 +23,11 @@ RELEASED_TABLES = {
     16: ("energy",),
     21: ("repairs", "handoffs", "positions"),
     22: ("disruptions",),
+}
+# What to query in place of each of those that is no longer written.
+_SUCCESSORS = {
+    "outages": "disruptions, with outage_seconds for seconds and broke for lost",
+    "moves": "handoffs, or disruptions where kind = 'client'",
 }
 # The codes of warnings that no longer exist, each with the one that stands in for it.
 _RETIRED_CODES = {"forged-messages": "recording-problem", "missing-unicasts": "recording-problem"}
@@ -48,6 +54,16 @@ def is_earlier(marker: Marker) -> bool:
 def table_names(version: int = TABLES.version) -> list[str]:
     """Return the tables that the released versions up to this one wrote, including those that no longer exist."""
     return [name for first, names in RELEASED_TABLES.items() if first <= version for name in names]
+
+
+def successor_advice(table: str) -> str | None:
+    """Return what to query in place of a removed table or a renamed kind of record, or None for any other name."""
+    successors = dict(_SUCCESSORS)
+    for renames in RENAMES.values():
+        successors.update(renames.kinds)
+    if successor := successors.get(table.lower()):
+        return f"its successor is {successor}"
+    return None
 
 
 def implied_slices(marker: Marker, table: str) -> list[tuple[str, int, int, int]]:
