@@ -31,7 +31,6 @@ from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
 from roamcast.node.client.blocking import Client
 from roamcast.node.host.settings import RADIO_KEYS, TOP_LEVEL_KEYS
-from roamcast.node.parts import Part
 from roamcast.node.schema import config, record_values
 from roamcast.node.schema.key import Key
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
@@ -76,13 +75,14 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[mininet]": worlds.Mininet,
 }
 # Base classes that have no entry of their own on the page.
-INHERITED = {"Client": [BaseClient], "BaseStrategy": [Part], "MeshStrategy": [MeshForwarding]}
+INHERITED = {"Client": [BaseClient], "MeshStrategy": [MeshForwarding]}
 # The section of RoamingClient names these inherited methods without repeating their descriptions.
 ROAMING_METHODS = ("subscribe", "unsubscribe", "publish", "set_position", "receive", "confirm", "lag")
 # Users get instances of these classes from Roamcast.
-NOT_CONSTRUCTED = {"Results", "BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
+NOT_CONSTRUCTED = {"Results", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 NOT_CONSTRUCTED |= {"Search", "RouteRequest", "Move"}
-WITHOUT_MEMBERS = {"AsyncClient", "NodeConfig", "ScenarioError"}  # theirs repeat those of Client, or are internal
+# The members of these repeat those of Client or Part, or are internal.
+WITHOUT_MEMBERS = {"AsyncClient", "BaseStrategy", "NodeConfig", "ScenarioError"}
 PROPHET = "prophet/roamcast_prophet.py"
 LIFETIME = "own-parts/lifetime.py"
 MARGIN = "own-parts/margin.py"
@@ -278,8 +278,6 @@ def _class(target: type, definition: ast.ClassDef) -> Iterator[str]:
     if constructor:
         yield _call(name, constructor)
     yield from _docstring(definition)
-    if name == "BaseStrategy":
-        yield list(_docstring(_definition(Part)))[-1]  # its attributes
     if constructor:
         yield from _docstring(constructor)
     if any(ast.unparse(base) == "NamedTuple" for base in definition.bases):

@@ -19,6 +19,8 @@ _OWNERS = {
     "tables": r"###? ([a-z_]+)$",
 }
 _CONTINUES = {"parts": "strategies"}  # a name may move between these pages
+# The section of BaseStrategy says that its members are those of Part.
+_PART, _BASE_STRATEGY = "roamcast.node.parts.Part", "roamcast.node.strategies.strategy.BaseStrategy"
 _PROSE = ("glossary", "papers")
 _SIGNATURE = re.compile(r"^```text\n\w+(\(.*?)\n```", re.DOTALL | re.MULTILINE)
 _MEMBER = re.compile(r"- `(?:async )?\**(\w+)(\(.*?\))?(?: -> [^`]*)?`:")
@@ -39,7 +41,7 @@ def shown_names(reference):
             paths = [(), *_api_names(section)] if owner else []
             paths += [(name,) for name in _table_names(section)]
             names.update(SEPARATOR.join(scope + path) for path in paths)
-    return names
+    return names | {name.replace(_PART + SEPARATOR, _BASE_STRATEGY + SEPARATOR) for name in names}
 
 
 def _table_names(section):
