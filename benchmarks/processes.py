@@ -21,6 +21,7 @@ MAX_LINGER = 15.0  # s
 class Usage(NamedTuple):
     cpu: float  # s
     memory: float  # peak resident MB of the command's own process
+    output: str
 
 
 def measure(command: Sequence[object], **options: Any) -> Usage:
@@ -31,14 +32,16 @@ def measure(command: Sequence[object], **options: Any) -> Usage:
     """
     words = list(map(str, command))
     before = _family_time()
-    with tempfile.TemporaryFile("w+") as output:
-        with subprocess.Popen(words, stdout=output, stderr=subprocess.STDOUT, **options) as process:
+    with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
+        with subprocess.Popen(words, stdout=output, stderr=errors, **options) as process:
             _, status, resources = os.wait4(process.pid, 0)
+        output.seek(0)
+        errors.seek(0)
+        text = output.read()
         if status:
-            output.seek(0)
-            raise RuntimeError(f"{' '.join(words)} failed:\n{output.read()[-2000:]}")
+            raise RuntimeError(f"{' '.join(words)} failed:\n{(text + errors.read())[-2000:]}")
     _wait_until_idle()
-    return Usage(_family_time() - before, resources.ru_maxrss * 1024 / 1e6)
+    return Usage(_family_time() - before, resources.ru_maxrss * 1024 / 1e6, text)
 
 
 def cpu_time(process: subprocess.Popen) -> float:

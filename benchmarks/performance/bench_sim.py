@@ -21,6 +21,6 @@ def run(build: Build, scenario: str) -> Run:
         file = Path(folder, "park.toml")
         out = Path(folder, "run")
         file.write_text(scenario)
-        cpu, memory = measure([*build.command, "run", file, "--no-analysis", "--out", out], env=build.env)
+        cpu, memory, _ = measure([*build.command, "run", file, "--no-analysis", "--out", out], env=build.env)
         manifest = json.loads((out / "manifest.json").read_text())
     return Run(cpu, memory, manifest["fidelity"]["receptions"])

@@ -6,22 +6,18 @@
 """
 
 import argparse
-import shutil
-import subprocess
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 from statistics import mean
 from typing import Any, NamedTuple
 
-from benchmarks import measured
-from roamcast import mobility, topologies
+from benchmarks import measured, ns3
+from roamcast import topologies
 from roamcast.emulation.observe import observe
 
 PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/protocols/bench_olsr.py --write"
-SOURCE = Path(__file__).with_name("olsr.cc")
-LIBRARIES = ("core", "network", "internet", "mobility", "wifi", "olsr")
 SCENARIO = measured.ROOT / "topologies/studies/scenarios/cbr-flows.toml"
 # The hosts and the area are those of Broch et al., MobiCom 1998, so that most paths need the TC messages. The warm-up
 # lets OLSR converge, and the measured minute outlasts its longest hold time.
@@ -42,27 +38,17 @@ class Result(NamedTuple):
     messages: int  # transmissions of HELLO and TC messages
 
 
-class Packet(NamedTuple):
-    time: float  # s
-    source: int
-    destination: int
-
-
-def window_of(scenario: topologies.Scenario) -> tuple[float, float]:
-    return scenario.run.warm_up, scenario.run.duration - scenario.run.deadline
-
-
-def run_ours(scenario: topologies.Scenario) -> tuple[Result, list[Packet]]:
-    """Return the result, counted by the rules of olsr.cc, and all packets of the run."""
-    start, end = window_of(scenario)
-    packets: dict[str, Packet] = {}  # by event id
+def run_ours(scenario: topologies.Scenario) -> tuple[Result, list[ns3.Packet]]:
+    """Return the result, counted by the rules of ns3.cc, and all packets of the run."""
+    start, end = ns3.window_of(scenario)
+    packets: dict[str, ns3.Packet] = {}  # by event id
     arrivals: dict[str, float] = {}
     message_counts = []
 
     def record(time: float, node: int, kind: str, fields: dict[str, Any]) -> None:
         if kind == "published":
             attributes = {attribute["name"]: attribute["value"] for attribute in fields["attributes"]}
-            packets[fields["event"]] = Packet(time, node, int(attributes["to"]["n"]))
+            packets[fields["event"]] = ns3.Packet(time, node, int(attributes["to"]["n"]))
         elif kind == "delivered":
             arrivals[fields["event"]] = time
         elif kind == "counted" and fields["name"] in ("hello_messages", "tc_messages") and start <= time < end:
@@ -75,35 +61,15 @@ def run_ours(scenario: topologies.Scenario) -> tuple[Result, list[Packet]]:
     return Result(100 * delivered / len(sent_at), round(sum(message_counts))), list(packets.values())
 
 
-def run_ns3(program: Path, scenario: topologies.Scenario, packets: Sequence[Packet]) -> Result:
-    folder = program.parent
-    mobility.write(scenario.movement(), folder / "movement.tcl", "ns2")
-    lines = [f"{time} {source} {destination}\n" for time, source, destination in packets]
-    (folder / "packets.txt").write_text("".join(lines))
-    start, end = window_of(scenario)
-    options = {
-        "hosts": len(scenario.names),
-        "range": scenario.radio.range,
-        "payload": scenario.workload.flows[0].payload,
-        "start": start,
-        "end": end,
-        "deadline": scenario.run.deadline,
-        "RngRun": scenario.run.seed,
-    }
-    arguments = [f"--{name}={value}" for name, value in options.items()]
-    output = subprocess.check_output([program, *arguments], cwd=folder, text=True)
-    sent, delivered, hellos, topology_controls = map(int, output.split())
-    return Result(100 * delivered / sent, hellos + topology_controls)
-
-
 def compare(program: Path, top_speed: int, seed: int) -> dict[str, Result]:
     """Return the results on one trace, by the label of their rows."""
     overrides = SETTINGS | {"mobility.speed": [1, top_speed], "run.seed": seed}
     scenario = topologies.load(SCENARIO, overrides | {"node.olsr_link_reports": False})
     ours, packets = run_ours(scenario)
     with_reports, _ = run_ours(topologies.load(SCENARIO, overrides))
+    theirs = ns3.run(program, "olsr", scenario, packets, scenario.workload.flows[0].payload)
     return {
-        "ns-3": run_ns3(program, scenario, packets),
+        "ns-3": Result(theirs.delivered, theirs.olsr_messages),
         "`olsr` without reports": ours,
         "`olsr`": with_reports,
     }
@@ -124,13 +90,9 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS)
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    if not shutil.which("g++") or not Path("/usr/include/ns3").is_dir():
-        parser.error("found no g++ or no ns-3; install Debian's packages g++ and libns3-dev")
     stamp = measured.stamp(load=False)
     with tempfile.TemporaryDirectory() as folder:
-        program = Path(folder) / "olsr"
-        libraries = [f"-lns3-{name}" for name in LIBRARIES]
-        subprocess.run(["g++", "-std=c++17", SOURCE, "-o", program, *libraries], check=True)
+        program = ns3.build(Path(folder))
         traces = {speed: [compare(program, speed, seed) for seed in args.seeds] for speed in TOP_SPEEDS}
     heading = ["", "top speed", "", *(f"seed {seed}" for seed in args.seeds), "mean"]
     text = measured.with_provenance(measured.table(heading, list(rows(traces))), stamp)

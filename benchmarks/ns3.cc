@@ -1,6 +1,7 @@
-// ns-3's OLSR on a movement file of ns-2, for bench_olsr.py, which gives the options.
-// Prints the packets sent and delivered, and the transmissions of HELLO and TC, all within the measured window.
+// ns-3's AODV or OLSR on a movement file of ns-2, for ns3.py, which gives the options.
+// Prints the packets sent and delivered, and the transmissions of OLSR's HELLO and TC, all within the measured window.
 
+#include <ns3/aodv-helper.h>
 #include <ns3/command-line.h>
 #include <ns3/config.h>
 #include <ns3/double.h>
@@ -80,7 +81,9 @@ NetDeviceContainer InstallRadios(const NodeContainer& nodes, double range) {
 int main(int argc, char** argv) {
     uint32_t hosts = 0;
     double range = 0;
+    std::string protocol;
     CommandLine options;
+    options.AddValue("protocol", "aodv or olsr", protocol);
     options.AddValue("hosts", "number of hosts", hosts);
     options.AddValue("range", "m", range);
     options.AddValue("payload", "bytes", payload);
@@ -93,12 +96,16 @@ int main(int argc, char** argv) {
     Ns2MobilityHelper("movement.tcl").Install();
     auto radios = InstallRadios(nodes, range);
     InternetStackHelper stack;
-    stack.SetRoutingHelper(OlsrHelper());
+    if (protocol == "aodv") {
+        stack.SetRoutingHelper(AodvHelper());
+    } else {
+        stack.SetRoutingHelper(OlsrHelper());
+    }
     stack.SetIpv6StackInstall(false);
     stack.Install(nodes);
     auto interfaces = Ipv4AddressHelper("10.0.0.0", "255.255.0.0").Assign(radios);
     NeighborCacheHelper().PopulateNeighborCache(interfaces);  // our simulator has no ARP
-    Config::ConnectWithoutContext("/NodeList/*/$ns3::olsr::RoutingProtocol/Tx", MakeCallback(CountMessages));
+    Config::ConnectWithoutContextFailSafe("/NodeList/*/$ns3::olsr::RoutingProtocol/Tx", MakeCallback(CountMessages));
 
     std::vector<Ptr<Socket>> sockets;
     for (uint32_t host = 0; host < hosts; host++) {
