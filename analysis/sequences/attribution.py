@@ -191,7 +191,7 @@ class _Consequences:
         return False
 
     def _continues_backfill(self, message: Message) -> bool:
-        """Return whether the message uses a link that was just active, or forwards an event that has just come."""
+        """Return whether the message uses a link that was just active, or passes on what has just come."""
         since = message.t - self._backfill_pause
         for host in message.recipients or ():
             link = frozenset((message.sender, host))
@@ -206,7 +206,7 @@ class _Consequences:
             self._add_cause(host, message.t, _UPDATE_KINDS.get(message.type, ()))
             if message.type in ("SUB", "SUB_FLUSH", "REC", "BACKFILL_OFFER", "EVENT_REQUEST", "reconcile", "recovery"):
                 self._link_activity[frozenset((message.sender, host))] = message.t
-            elif message.type == "LATE":
+            if message.type in ("LATE", "BACKFILL_OFFER"):  # an offer has no event
                 self._backfilled[host, message.event] = message.t
 
     def _add_cause(self, host: int, t: float, kinds: tuple[str, ...]) -> None:

@@ -1,6 +1,6 @@
 """The base of the strategies that forward events over the reliable links of an overlay tree.
 
-A *late* event is an earlier one that is resent from a cache (layers/backfill.py); only late events come with a
+A *late* event is an earlier one that is resent from a cache (layers/backfill/); only late events come with a
 `published_at` argument.
 """
 

@@ -110,7 +110,7 @@ def test_a_growing_box_is_offered_only_the_events_for_its_new_part():
     broker.wait(50)
     broker.core.receive(link, wire.Sub((parse("*"),), None))
     broker.core.receive(link, encode_box(BOTH))
-    assert broker.core.take_sent() == [(1, "BackfillOffer", wire.BackfillOffer(((0, 1, 2, 1000.0),)))]
+    assert broker.core.take_sent() == [(1, "BackfillOffer", wire.BackfillOffer(((0, 1, 2, 1000.0),), ()))]
 
 
 def test_a_devices_event_claims_the_whole_plane_and_a_new_link_learns_the_box_first():

@@ -176,4 +176,4 @@ def test_a_filter_that_does_not_fit_the_table_still_gets_its_backfill(monkeypatc
     core, link = core_of_two()
     core.clients.publish("c", {"kind": "a"})
     core.routing.handle_sub(link, [A], 500)
-    assert sent(core, wire.BackfillOffer) == [wire.BackfillOffer(((0, 1, 1, 100.0),))]
+    assert sent(core, wire.BackfillOffer) == [wire.BackfillOffer(((0, 1, 1, 100.0),), ((parse("*").hash, 1),))]

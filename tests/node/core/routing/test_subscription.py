@@ -244,7 +244,7 @@ def test_an_offer_is_answered_with_one_bit_for_each_unseen_event():
     core, links = star()
     for sequence in (1, 3):
         core.receive(links[1], event(sequence))
-    offer = wire.BackfillOffer(tuple((9, 1, sequence, 0.0) for sequence in range(1, 6)))
+    offer = wire.BackfillOffer(tuple((9, 1, sequence, 0.0) for sequence in range(1, 6)), ())
     core.receive(links[2], offer)
     core.receive(links[2]._replace(link_token=99), offer)
     core.receive(links[2], wire.Late(0, wire.Unsub(())))

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.node.core.routing import tree_strategy
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
-from roamcast.node.layers.backfill import RecentEvents
+from roamcast.node.layers.backfill.recent import RecentEvents
 from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
 from tests.node.support.reconcile.transient_oracle import (
     exchange,
@@ -88,7 +88,7 @@ def test_the_oracle_detects_missing_entries(fault, expected):
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
         (tree_strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
-        (RecentEvents, "missed", lambda *_: [], "is owed by"),
+        (RecentEvents, "missed", lambda *_: {}, "is owed by"),
     ],
 )
 def test_the_oracle_detects_broken_backfill(of, name, instead, expected, monkeypatch):

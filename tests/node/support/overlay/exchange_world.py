@@ -13,7 +13,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing_core import RoutingCore
-from roamcast.node.layers.backfill import create_backfill
+from roamcast.node.layers.backfill.layer import create_backfill
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

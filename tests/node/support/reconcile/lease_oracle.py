@@ -20,7 +20,7 @@ from roamcast.node.core.routing.announcements.simple import OwnerAdapter, Subscr
 from roamcast.node.core.routing.damage import Damage
 from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.filters import Filter, covers, parse
-from roamcast.node.layers.backfill import create_backfill
+from roamcast.node.layers.backfill.layer import create_backfill
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId

@@ -15,7 +15,7 @@ from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing_core import RoutingCore
-from roamcast.node.layers.backfill import create_backfill
+from roamcast.node.layers.backfill.layer import create_backfill
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter

@@ -1,7 +1,5 @@
 """Backfill: events published while the tree was broken arrive over the new link. See also test_transient.py."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from roamcast.node import wire
@@ -13,14 +11,16 @@ from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.routing.propagation import REPAIR_WINDOW
 from roamcast.node.filters import parse
-from roamcast.node.layers import backfill
-from roamcast.node.layers.backfill import RecentEvents
+from roamcast.node.layers.backfill.offer import MAX_OFFERED_EVENTS
+from roamcast.node.layers.backfill.recent import RecentEvents
+from roamcast.node.layers.backfill.sender import OFFER_TIMEOUT
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.reconcile.tree_world import RECONCILERS, Env, TreeWorld
 from tests.node.support.recovery.budget_nodes import BudgetHost, Charges
+from tests.node.support.recovery.lone_backfill import lone_backfill
 
 LINK = LinkId(0, 1, 9)
 OTHER = LinkId(0, 2, 9)
@@ -179,13 +179,13 @@ def test_each_batch_waits_for_the_answer_to_its_offer():
     world, link = repaired_tree(200)
     core = world.cores[0]
     until(world, lambda world: batches(core))
-    assert batches(core) == [(backfill.MAX_OFFERED_EVENTS, 0)]
+    assert batches(core) == [(MAX_OFFERED_EVENTS, 0)]
     assert core.routing.is_backfilling(link)
     until(world, lambda world: False)
     sent = sent_sequences(core)
     assert sent == list(range(1, 201))
     assert not core.routing.is_backfilling(link)
-    assert batches(core) == [(32, 0)] * 6 + [(8, 0)]
+    assert batches(core) == [(64, 0)] * 3 + [(8, 0)]
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == sent
 
 
@@ -211,22 +211,21 @@ def test_batches_have_a_byte_limit_but_hold_at_least_one_event():
 
 
 def test_events_evicted_while_waiting_are_recorded():
-    world, link = repaired_tree(100)
+    world, link = repaired_tree(200)
     core = world.cores[0]
     until(world, lambda world: core.env.of_kind("backfilled"))
     core.env.time += 60.0
     until(world, lambda world: False)
-    assert batches(core) == [(32, 0), (32, 0), (0, 36)], "the second batch had been offered"
+    assert batches(core) == [(64, 0), (64, 0), (0, 72)], "the second batch had been offered"
 
 
-@pytest.mark.parametrize(("delay", "offers"), [(11.0, 1), (backfill.OFFER_TIMEOUT + 1, 2)])
+@pytest.mark.parametrize(("delay", "offers"), [(11.0, 1), (OFFER_TIMEOUT + 1, 2)])
 def test_an_open_offer_blocks_the_next_until_it_times_out(delay, offers):
     env = Env([])
     sent = []
-    node = Broadcaster(Peer(0, 1), NodeConfig(), env)
+    node = Broadcaster(Peer(0, 1), NodeConfig(backfill_window=10.0), env)
     budget = RecoveryBudget(node, ChannelLoad(node, Neighborhood(), CongestionMonitor(node.config.data_rate)))
-    channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
-    sender = backfill.Backfill(env, event_store(env), budget, channels, 10.0, None)
+    sender = lone_backfill(node, event_store(env), budget, lambda _, offer: sent.append(offer))
     for number, env.time in enumerate([0.0, delay]):  # the first event leaves the cache
         sender.forwarding(event(number), None, None, [])
         sender.link_missed(LINK, [ALL], 0.0)
@@ -239,7 +238,7 @@ def test_a_closed_links_events_are_recorded_and_use_the_next_link():
     until(world, lambda world: core.env.of_kind("backfilled"))
     lost = world.cut(0, 1)
     until(world, lambda world: False)
-    assert batches(core) == [(32, 0), (0, 68)]
+    assert batches(core) == [(64, 0), (0, 36)]
     world.replace(lost, (0, 0), (1, 1))
     world.settle()
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == list(range(1, 101))
@@ -268,10 +267,9 @@ def test_the_cache_has_a_byte_limit():
     cache = RecentEvents(100.0, event_store(Env([]), cache_bytes=262144))
     for number in range(20):
         cache.add(event(number, size=30000), 0.0, 0.0, None, ())
-    missed = cache.missed(LINK, [ALL], 0.0)
+    missed = list(cache.missed(LINK, [ALL], 0.0))
     assert len(missed) == 262144 // missed[0].size
     assert missed[-1].event.sequence == 19
-    assert not cache.missed(LINK, [ALL], 0.0), "it has gone over the link"
     assert len(cache.missed(OTHER, [ALL], 0.0)) == len(missed)
 
 
@@ -281,7 +279,7 @@ def test_only_matching_events_that_have_not_crossed_the_link_are_sent(filters):
     cache.add(event(1), 0.0, 0.0, LINK, ())
     cache.add(event(2), 0.0, 0.0, OTHER, [LINK])
     cache.add(event(3), 0.0, 0.0, None, [OTHER])
-    assert cache.missed(LINK, [parse(text) for text in filters], 0.0) == []
+    assert cache.missed(LINK, [parse(text) for text in filters], 0.0) == {}
     assert [one.event.sequence for one in cache.missed(LINK, [ALL], 0.0)] == [3]
 
 
@@ -296,8 +294,7 @@ def test_the_cache_has_an_age_limit():
 def test_an_offer_waits_for_the_recovery_budget_and_the_link_stays_pending():
     host = BudgetHost()
     sent = []
-    channels = SimpleNamespace(send=lambda _, offer: sent.append(offer))
-    sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, None)
+    sender = lone_backfill(host, EventCache(host), host.budget, lambda _, offer: sent.append(offer))
     sender.forwarding(event(1), None, None, [])
     host.budget.charge(1.5)
     sender.link_missed(LINK, [ALL], 0.0)
@@ -311,8 +308,13 @@ def lone_sender():
     """Return a host, its sender with one stored event, and the links and messages of its offers."""
     host = BudgetHost()
     offers = []
-    channels = SimpleNamespace(send=lambda links, offer: offers.append((*links, offer)))
-    sender = backfill.Backfill(host.env, EventCache(host), host.budget, channels, 10.0, lambda *forwarded: None)
+    sender = lone_backfill(
+        host,
+        EventCache(host),
+        host.budget,
+        lambda links, offer: offers.append((*links, offer)),
+        lambda *forwarded: None,
+    )
     sender.forwarding(event(1, size=1000), None, None, [])
     return host, sender, offers
 
@@ -334,7 +336,7 @@ def test_the_budget_pays_for_an_offer_and_for_the_events_that_the_peer_wants(is_
     host, sender, offers = lone_sender()
     charges = Charges(host.budget)
     sender.link_missed(LINK, [ALL], 0.0)
-    sender.request_received(LINK, wire.EventRequest(int(is_wanted)))
+    sender.link_handlers[wire.EventRequest](LINK, wire.EventRequest(int(is_wanted)))
     [(_, offer)] = offers
     sizes = [len(wire.encode_message(offer))] + [size_of(event(1, size=1000))] * is_wanted
     assert charges.recovery == pytest.approx(sum(map(host.load.unicast_airtime, sizes)))

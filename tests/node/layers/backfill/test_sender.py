@@ -4,10 +4,12 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.layers.backfill import LARGE_EVENT_BYTES, OFFER_TIMEOUT, TRANSFER_TIME, Backfill
+from roamcast.node.layers.backfill.recent import LARGE_EVENT_BYTES, TRANSFER_TIME
+from roamcast.node.layers.backfill.sender import OFFER_TIMEOUT
 from roamcast.node.types import LinkId
 from tests.node.support.client_world import event_store
 from tests.node.support.recovery.budget_nodes import BudgetNode
+from tests.node.support.recovery.lone_backfill import lone_backfill
 
 FIRST, SECOND = LinkId(0, 1, 1), LinkId(0, 2, 1)
 EVERYTHING = [parse("*")]
@@ -19,11 +21,14 @@ class Sender(BudgetNode):
     def __init__(self):
         super().__init__()
         self.offers = []
+        self.messages = []
         self.forwarded = []  # sequence numbers and publication times
         self.store = event_store(self.env)
-        self.backfill = Backfill(self.env, self.store, self.budget, self, 120.0, self._forward)
+        self.backfill = lone_backfill(self, self.store, self.budget, self.send, self._forward)
+        self.request_received = self.backfill.link_handlers[wire.EventRequest]
 
     def send(self, links, offer):
+        self.messages.append(offer)
         self.offers += [(link, [sequence for _, _, sequence, _ in offer.events]) for link in links]
 
     def _forward(self, event, link, published_at):
@@ -59,7 +64,7 @@ def test_a_late_event_is_offered_by_its_arrival_and_sent_with_its_publication(se
     sender.route(4)
     sender.run(50)
     sender.backfill.link_missed(FIRST, EVERYTHING, start + 1)
-    sender.backfill.request_received(FIRST, wire.EventRequest(0b101))
+    sender.request_received(FIRST, wire.EventRequest(0b101))
     assert sender.offers == [(FIRST, [2, 3, 4])]
     assert sender.forwarded == [(2, start - 90), (4, start + 5)]
 
@@ -78,7 +83,7 @@ def test_an_unanswered_offer_holds_up_the_next_but_not_for_ever(sender):
         sender.run(wait)
         sender.route(sequence)
         sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
-    assert sender.offers == [(FIRST, [1]), (FIRST, [2, 3])]
+    assert sender.offers == [(FIRST, [1]), (FIRST, [1, 2, 3])]
 
 
 def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(sender):
@@ -86,8 +91,8 @@ def test_an_event_that_leaves_the_store_while_it_waits_is_skipped_and_counted(se
         sender.route(sequence)
         sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
     sender.store.remove((7, 1, 2))
-    sender.backfill.request_received(FIRST, wire.EventRequest(0))
-    assert sender.offers == [(FIRST, [1]), (FIRST, [3])]
+    sender.request_received(FIRST, wire.EventRequest(0))
+    assert sender.offers == [(FIRST, [1]), (FIRST, [1, 3])], "a new request may be for another subscriber"
     assert [record["skipped"] for record in sender.records if record["kind"] == "backfilled"] == [1]
 
 
@@ -100,11 +105,32 @@ def test_a_late_event_stays_for_the_window_after_its_arrival(sender, wait, offer
 
 
 def test_an_offer_names_each_events_version_and_the_record_only_the_wanted_ones(sender):
-    offers = []
-    sender.send = lambda links, offer: offers.append(offer)
     for sequence in (3, 4, 5):
         sender.backfill.forwarding(wire.Event(7, 2, sequence, sequence + 0.5, 1, {}, b""), None, None, [])
     sender.backfill.link_missed(SECOND, EVERYTHING, 0.0, only=lambda event: event.sequence != 4)
-    sender.backfill.request_received(SECOND, wire.EventRequest(0b10))
-    assert offers == [wire.BackfillOffer(((7, 2, 3, 3.5), (7, 2, 5, 5.5)))]
+    sender.request_received(SECOND, wire.EventRequest(0b10))
+    assert sender.messages == [wire.BackfillOffer(((7, 2, 3, 3.5), (7, 2, 5, 5.5)), ())]
     assert [(one["link"], one["events"], one["skipped"]) for one in sender.records] == [(str(SECOND), ["7.2.5"], 0)]
+
+
+@pytest.mark.parametrize(("wait", "offered"), [(5, [2, 3]), (7, [])])
+def test_a_break_soon_after_a_batch_resumes_with_that_batch_however_old_it_is(sender, wait, offered):
+    for sequence in (1, 2, 3):
+        sender.route(sequence)
+        sender.run(10)
+    sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
+    sender.request_received(FIRST, wire.EventRequest(0b010))
+    sender.run(wait)
+    sender.backfill.link_missed(SECOND, EVERYTHING, sender.time - 6)
+    assert [sequence for link, offer in sender.offers if link == SECOND for sequence in offer] == offered
+
+
+def test_requested_events_beyond_one_batch_are_offered_again_a_batch_at_a_time(sender):
+    for sequence in range(1, 9):
+        sender.route(sequence, size=5000)
+    sender.backfill.link_missed(FIRST, EVERYTHING, 0.0)
+    for _ in range(3):
+        sender.request_received(FIRST, wire.EventRequest(0b11111111))
+        sender.run(5)
+    assert [offer for _, offer in sender.offers] == [[1, 2, 3, 4, 5, 6, 7, 8], [4, 5, 6], [7, 8]]
+    assert [sequence for sequence, _ in sender.forwarded] == list(range(1, 9))
