@@ -55,6 +55,13 @@ def test_a_hello_lists_each_link_once_by_its_state(node):
     assert next_hello(node) == Hello(relays=(1,), symmetric=(2,), heard=(3,), lost=(4,))
 
 
+def test_of_two_neighbors_that_cover_equally_many_the_one_with_the_higher_degree_relays(node):
+    greet(node, 1, symmetric=(0, 10, 11, 12))
+    greet(node, 2, symmetric=(0, 11, 12, 13))
+    greet(node, 3, symmetric=(0, 1, 2, 13))  # neighbors of node 0 add nothing to a degree
+    assert next_hello(node).relays == (1, 2)
+
+
 def test_a_lost_link_is_listed_for_another_hold_time_even_if_the_neighbor_is_heard_again(node):
     greet(node, 1, symmetric=(0,))
     greet(node, 1, lost=(0,))
