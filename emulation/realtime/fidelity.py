@@ -28,10 +28,24 @@ INTERFACE_RECEIVED = BUCKETS + 12  # datagrams
 NODE_RECEIVED = BUCKETS + 13  # datagrams
 REFUSED = BUCKETS + 14  # datagrams that the kernel did not take of a node
 LEADER = BUCKETS + 15  # the id of the node's leader plus 1, if the scenario has a fault of the root
-_SIZE = BUCKETS + 16
+MIN_PAUSE = 0.05  # s of lateness from which its time is kept
+MAX_PAUSES = 128  # per process; the last one grows to cover any further ones
+_PAUSE_COUNT = BUCKETS + 16
+_PAUSES = BUCKETS + 17  # ns: the start and the end of each
+_SIZE = _PAUSES + 2 * MAX_PAUSES
 LOSS_TOLERANCE = 20, 0.05  # datagrams per epoch, plus a fraction of all
 MIN_SAMPLES = 200  # per process; with fewer, one outlier would be the 99th percentile
 MAX_REPORTED = 10  # hosts
+
+
+class Pause(NamedTuple):
+    """A time in which a process was late, in s of run time."""
+
+    start: float
+    end: float
+
+    def overlap(self, start: float, end: float) -> float:
+        return max(min(self.end, end) - max(self.start, start), 0.0)
 
 
 class ProcessStats:
@@ -51,6 +65,28 @@ class ProcessStats:
         if nanoseconds > counters[_WORST]:
             counters[_WORST] = nanoseconds
             counters[_WORST_FROM] = int(max(due, 0.0) * 1e9)
+        if seconds >= MIN_PAUSE:
+            self._add_pause(int(max(due, 0.0) * 1e9), nanoseconds)
+
+    def _add_pause(self, start: int, length: int) -> None:
+        """Keep a pause (ns), or extend the previous one, since one pause makes many actions late."""
+        counters = self.counters
+        count = counters[_PAUSE_COUNT]
+        free = _PAUSES + 2 * count
+        if count == MAX_PAUSES or (count and start <= counters[free - 1]):
+            counters[free - 1] = max(counters[free - 1], start + length)
+        else:
+            counters[free] = start
+            counters[free + 1] = start + length
+            counters[_PAUSE_COUNT] = count + 1
+
+    def pauses(self, longer_than: float) -> list[Pause]:
+        """Return the pauses beyond a length in s. Those below MIN_PAUSE are unknown."""
+        if self.worst <= longer_than:
+            return []
+        times = [ns * 1e-9 for ns in self.counters[_PAUSES : _PAUSES + 2 * self.counters[_PAUSE_COUNT]]]
+        pauses = map(Pause, times[::2], times[1::2])
+        return [pause for pause in pauses if pause.end - pause.start > longer_than]
 
     def late_at(self, now: float, seconds: float) -> None:
         """Record a lateness observed at `now`, excluding the time that the scenario kept the host frozen."""

@@ -12,12 +12,13 @@ import socket
 import time
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.linux.link_monitor import LinkMonitor
 from roamcast.emulation.radio.medium import propagation_of
-from roamcast.emulation.realtime import fidelity, probe
+from roamcast.emulation.realtime import distortion, fidelity, probe
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
@@ -272,7 +273,9 @@ class Supervisor:
             *self._interfaces.disturbances(),
             *self._internal_losses(report["socket_drops_of"]),
         ]
-        reasons = fidelity.violations(measured, self._plan.scenario.run.fidelity, disturbances, self._processes())
+        plan = self._plan
+        reasons = fidelity.violations(measured, plan.scenario.run.fidelity, disturbances, self._processes())
+        reasons = reasons or distortion.violations(Path(), plan.scenario, plan.medium, plan.nodes)
         notes = [*self._plan.notes, *report.get("notes", ()), *notes]
         notes = fidelity.truncate(
             [*notes, *self._send_error_notes(), *_capture_notes(measured)], "incidents at hosts", MAX_NOTES
