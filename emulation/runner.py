@@ -101,7 +101,7 @@ def run(
     stack = ExitStack()
     try:
         stack.enter_context(watchdog.watch(path))
-        _archive_plugins(scenario, directory)
+        archive_plugins(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), log)
@@ -174,7 +174,7 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
     return entries
 
 
-def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
+def archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
     """Store the plug-ins' source and hashes. Raises DiskFull, or PluginError if a file changed since loading."""
     loaded = {f"node.{key}": plugin for key, plugin in config.selected_plugins(scenario.node.model_dump()).items()}
     extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key

@@ -16,6 +16,7 @@ from pathlib import Path
 import tomli_w
 
 from roamcast import mobility
+from roamcast.emulation import runner
 from roamcast.emulation.field.desk import DeskError
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
@@ -138,9 +139,15 @@ def collect(
     try:
         with stage("write the records in the run's time"):
             histories = _write_logs(out, [log for log in node_logs if log.node in nodes], timing, clocks, span)
-        observed = contacts.observe(histories, settings, duration)
+        clients = contacts.attached_clients(histories).union(scenario.workload.roam if scenario else ())
+        clients.intersection_update(nodes)
+        observed = contacts.observe(histories, settings, duration, clients)
+        if clients:  # scenario.toml has the numbers that they get in a replay
+            directory.manifest["roaming"] = sorted(clients)
+            tables["workload"] = {"roam": sorted(clients)}
         names = _host_names([*nodes, *(observed.unrecorded if observed else ())], names)
         if scenario is not None:
+            runner.archive_plugins(scenario, directory)
             tables["radio"] = {"standard": scenario.radio.standard}
             tables["hosts"] = {str(node): {"node": own} for node, own in scenario.node_overrides.items()}
         replayable = observed is not None and _write_replay(out, tables, histories, observed, names, notes)

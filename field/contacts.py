@@ -2,12 +2,15 @@
 
 Beacons sample a link, so its start and end are known to about one beacon interval. In between, the share of received
 beacons is its delivery ratio.
+
+A roaming client sends no beacons, so both directions of its links are as it heard its brokers. Such a link ends with
+the last datagram, so that a handoff lasts as long as a capture at the client shows.
 """
 
 import math
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import zip_longest
 from typing import NamedTuple
 
@@ -47,25 +50,38 @@ class Contacts(NamedTuple):
         return records
 
 
-def observe(histories: Sequence[History], config: NodeConfig, duration: float) -> Contacts | None:
-    """Return the links of a walk, or None if none was recorded or roaming clients, which send no beacons, took part."""
-    if any(history.records("device_attached", "session_opened") for history in histories):
+def attached_clients(histories: Sequence[History]) -> set[NodeId]:
+    """Return the roaming clients that attached to a broker, according to either side."""
+    records = (record for history in histories for record in history.records("device_attached", "session_opened"))
+    return {record["device" if record["kind"] == "session_opened" else "node"] for record in records}
+
+
+def observe(
+    histories: Sequence[History], config: NodeConfig, duration: float, clients: Collection[NodeId] = ()
+) -> Contacts | None:
+    """Return the links of a walk, or None if none was recorded, or none by a roaming client that attached.
+
+    `clients` has the roaming clients that left records.
+    """
+    if attached_clients(histories) - {history.node for history in histories if history.records("contact_up")}:
         return None
     interval = beacon_interval(config)
     recorded = {history.node for history in histories}
     heard: Links = defaultdict(list)
     for history in histories:
+        end_margin = 0.0 if history.node in clients else MARGIN * interval
         for sender, first, last in _receptions(history, config):
-            if sender <= MAX_NODE_ID and sender != history.node:
+            if sender <= MAX_NODE_ID and sender != history.node and sender not in clients:
                 up = max(first - MARGIN * interval, 0.0)
-                down = min(last + MARGIN * interval, duration)
+                down = min(last + end_margin, duration)
                 heard[sender, history.node].append((round(up, 6), round(down, 6)))
     unrecorded = sorted({sender for sender, _ in heard} - recorded)
     heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if sender in unrecorded}
     for link, span in list(_unsynced_receptions(histories, heard)):
         heard[link].append(span)
-    ratios = _delivery_ratios(histories)
-    ratios |= {(receiver, sender): own for (sender, receiver), own in ratios.items() if sender in unrecorded}
+    heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if receiver in clients}
+    ratios = {link: own for link, own in _delivery_ratios(histories).items() if link[0] not in clients}
+    ratios |= {(b, a): own for (a, b), own in ratios.items() if a in unrecorded or b in clients}
     rows: list[LinkRow] = []
     for a, b in sorted({(min(pair), max(pair)) for pair in heard}):
         both = union(_two_way(union(heard[a, b]), union(heard[b, a]), MAX_SPACING * interval))

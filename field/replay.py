@@ -28,7 +28,7 @@ LAST_SEND = 5e-3  # s that a host outlives its last record before a crash, which
 def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], names: Mapping[NodeId, str]) -> Tables:
     """Write the publications, and return the scenario that replays them, with all defaults.
 
-    `settings` has [run], [node], [hosts] with any tables by node id, and perhaps [radio].
+    `settings` has [run], [node], [hosts] with any tables by node id, and perhaps [radio] and `workload.roam`.
     `folder` holds the link table. Raises ScenarioError if the walk cannot be simulated.
     """
     tables = copy.deepcopy(settings)
@@ -53,7 +53,8 @@ def write_inputs(folder: Path, settings: Tables, histories: Sequence[History], n
 
     tables["faults"] = []
     durable, plain = _count_subscribers(histories)
-    tables["workload"] = {"kinds": 0, "subscribe": [], "catch_up": durable > plain}
+    roam = [hosts[node] for node in settings.get("workload", {}).get("roam", ())]
+    tables["workload"] = {"kinds": 0, "subscribe": [], "catch_up": durable > plain, "roam": roam}
     for host, own in incarnations.items():
         tables["faults"] += _outages(host, own, duration)
         tables["workload"]["subscribe"] += _subscriptions(host, own)

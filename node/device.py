@@ -8,6 +8,7 @@ from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.endpoint import Decode
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.roaming.broker_selection import BrokerSelector
 from roamcast.node.core.roaming.device import BaseDevice
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
@@ -43,6 +44,17 @@ class Device(BaseDevice):
             self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
         )
         self.install(EvictionNotices(self.clients), self.durable, self.signatures)
+
+    @property
+    def brokers(self) -> BrokerSelector:
+        """The table of the brokers in range."""
+        return self._selector
+
+    def change_signing(self, signing: SigningKeys) -> None:
+        """Replace the signing key and the roster. Raises ValueError if signatures are off."""
+        if self.signatures is None:
+            raise ValueError("this node started without signatures; start it again to turn them on")
+        self.signatures.set_keys(signing)
 
     def _send_durable(self, message: Message) -> bool:
         """Return True, because only the broker knows whether it has a route."""

@@ -181,7 +181,7 @@ class Run:
     @property
     def roaming(self) -> tuple[int, ...]:
         """The hosts that are roaming clients instead of brokers."""
-        return tuple(self._setting("workload", "roam", ()))
+        return tuple(self.manifest.get("roaming") or self._setting("workload", "roam", ()))
 
     @property
     def hands_off(self) -> bool:

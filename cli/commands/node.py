@@ -19,6 +19,7 @@ class Arguments(argparse.Namespace):
     id: int | None
     interface: list[str] | None
     bind: str | None
+    roam: bool | None
     family: str | None
     broadcast: str | None
     port: int | None
@@ -55,6 +56,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="radio interface; the node uses its addresses; repeat it for a gateway",
     )
     binding.add_argument("--bind", metavar="ADDRESS", help="select the interface by its IPv4 address instead")
+    parser.add_argument(
+        "--roam", action="store_true", default=None, help="be a roaming client, which attaches to a broker in range"
+    )
     parser.add_argument("--family", choices=("ipv4", "ipv6"), help="address family (default: ipv4)")
     parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: 255.255.255.255)")
     parser.add_argument("--port", type=int, help="UDP port (default: 4710)")

@@ -1,6 +1,6 @@
 """The fleet file (docs/reference/fleet-file.md)."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -19,7 +19,7 @@ from roamcast.topologies.scenario import inheritance, loader
 from roamcast.topologies.scenario.errors import from_validation
 from roamcast.topologies.scenario.schema.base import AsTuple, Section
 
-MANAGED_KEYS = ("id", *settings.PATHS)  # of the node file; the fleet sets these itself
+MANAGED_KEYS = ("id", "roam", *settings.PATHS)  # of the node file; the fleet sets these itself
 Topics = Annotated[tuple[str, ...], AsTuple]
 
 
@@ -52,7 +52,7 @@ class _FleetFile(_Options):
 
 @dataclass(frozen=True, eq=False)
 class Device:
-    """A device. `node_file` has the keys of its node.toml that the user chose."""
+    """A device. `node_file` has the keys of its node.toml that the user chose, and `roam`."""
 
     id: int
     host: str
@@ -65,6 +65,11 @@ class Device:
         """The interface to which [radio] applies, if that table is given."""
         names = self.node_file.get("interface") if "radio" in self.node_file else None
         return str(names[0]) if isinstance(names, list) else names
+
+    @property
+    def roams(self) -> bool:
+        """Whether the device is a roaming client instead of a broker."""
+        return bool(self.node_file.get("roam"))
 
     def __str__(self) -> str:
         return f"{self.host} (id {self.id})"
@@ -112,6 +117,7 @@ def load(path: Path) -> Fleet:
         if device.id >= len(scenario.names):
             hint = f"{file.scenario} has the hosts 0 to {len(scenario.names) - 1}; give one of those"
             raise ScenarioError.at(path, device.host, f"the id {device.id}", hint)
+    devices = [_as_client(path, device) if device.id in scenario.workload.roam else device for device in devices]
     try:
         runner.check(scenario)
         schedules = desk.schedules(scenario, range(len(devices))) if file.desk else {}
@@ -135,10 +141,7 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
         node_file.setdefault("interface", "wlan0")
     if radio := file.radio | table.radio:
         node_file["radio"] = radio
-    try:
-        settings.parse(path, node_file)
-    except settings.SettingsError as error:
-        raise ScenarioError(str(error).splitlines()) from None
+    _check_node_file(path, node_file)
     topics = table.mqtt if "mqtt" in table.model_fields_set else file.mqtt
     for topic in topics:
         if not is_pattern(topic):
@@ -150,6 +153,19 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
     }
     words = tuple(word for flag, value in options.items() if value for word in (flag, str(value)))
     return Device(table.id, table.host, words, topics, node_file)
+
+
+def _as_client(path: Path, device: Device) -> Device:
+    node_file = device.node_file | {"roam": True}
+    _check_node_file(path, node_file)
+    return replace(device, node_file=node_file)
+
+
+def _check_node_file(path: Path, node_file: dict[str, Any]) -> None:
+    try:
+        settings.parse(path, node_file)
+    except settings.SettingsError as error:
+        raise ScenarioError(str(error).splitlines()) from None
 
 
 def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
@@ -166,8 +182,6 @@ def _load_scenario(path: Path, file: _FleetFile) -> Scenario:
         scenario = loader.extend(path, layers, values)
     if not scenario.node.force_beacons and "force_beacons" not in given.get("node", {}):
         scenario = loader.extend(path, layers, values | {"node.force_beacons": True})  # beacons reveal the contacts
-    if scenario.workload.roam:
-        raise ScenarioError.at(path, "workload.roam", "roaming clients", "a fleet runs only brokers; leave it out")
     if "middleware" in given:
         raise ScenarioError.at(path, "middleware", "this table", "a fleet runs Roamcast's own nodes; leave it out")
     return scenario

@@ -1,7 +1,7 @@
 """The part of Roamcast that runs on a device, as a wheel.
 
 The rest of Roamcast needs a newer Python than Raspberry Pi OS has. The wheel is made from the running Roamcast, so it
-needs neither a checkout nor a network.
+needs neither a checkout nor a network. It also has the parts that this machine loads from files, as installed plug-ins.
 """
 
 import base64
@@ -14,6 +14,7 @@ from pathlib import Path
 
 from roamcast import compiled
 from roamcast.node import __version__
+from roamcast.node.schema import plugins
 
 PYTHON = "3.13"  # of Raspberry Pi OS 13
 NAME = f"roamcast-{__version__}-py3-none-any.whl"
@@ -49,25 +50,42 @@ def sources() -> dict[str, Path]:
 
 
 @cache
+def _own_code() -> dict[str, bytes]:
+    return {name: path.read_bytes() for name, path in sources().items()}
+
+
+def _file_plugins() -> dict[str, plugins.Plugin]:
+    """Return the parts that no package has installed, by the names of their modules on a device."""
+    found = [plugin for plugin in plugins.discover(plugins.PARTS) if not plugin.is_installed()]
+    return {f"roamcast_part_{plugin.sha256[:8]}": plugin for plugin in found}
+
+
+def _code() -> dict[str, bytes]:
+    """Return the content of each file, by its path in site-packages. Raises PluginError."""
+    files = dict(_own_code())
+    for module, plugin in sorted(_file_plugins().items()):
+        files |= plugin.module_texts() | {f"{module}.py": plugin.text()}
+    return files
+
+
 def build_id() -> str:
     """Return a hash of the code that devices run. It tells checkouts apart that have the same version number."""
-    return hashlib.sha256(b"".join(map(Path.read_bytes, sources().values()))).hexdigest()[:8]
+    return hashlib.sha256(b"".join(_code().values())).hexdigest()[:8]
 
 
-@cache
 def wheel() -> bytes:
     """Return the content of the file NAME, in the binary distribution format of the Python Packaging Authority."""
     info = f"roamcast-{__version__}.dist-info"
-    files = {name: path.read_bytes() for name, path in sources().items()}
+    files = _code()
     files[f"{info}/METADATA"] = _metadata().encode()
     files[f"{info}/WHEEL"] = b"Wheel-Version: 1.0\nGenerator: roamcast\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
-    files[f"{info}/entry_points.txt"] = b"[console_scripts]\nroamcast = roamcast.cli.__main__:main\n"
+    files[f"{info}/entry_points.txt"] = _entry_points().encode()
     record = [f"{name},sha256={_digest(data)},{len(data)}\n" for name, data in files.items()]
     files[f"{info}/RECORD"] = "".join([*record, f"{info}/RECORD,,\n"]).encode()
     buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
+    with zipfile.ZipFile(buffer, "w") as archive:
         for name, data in files.items():
-            archive.writestr(name, data)
+            archive.writestr(_entry(name), data, zipfile.ZIP_DEFLATED, 1)
     return buffer.getvalue()
 
 
@@ -78,6 +96,21 @@ def write(folder: Path) -> Path:
     path = folder / NAME
     path.write_bytes(wheel())
     return path
+
+
+def _entry(name: str) -> zipfile.ZipInfo:
+    """Return a readable file's entry without a date, so that equal code gives equal wheels."""
+    entry = zipfile.ZipInfo(name)
+    entry.external_attr = 0o644 << 16
+    return entry
+
+
+def _entry_points() -> str:
+    lines = ["[console_scripts]", "roamcast = roamcast.cli.__main__:main"]
+    group, _, attribute = plugins.PARTS
+    if parts := [f"{plugin.name} = {module}:{attribute}" for module, plugin in _file_plugins().items()]:
+        lines += [f"[{group}]", *parts]
+    return "\n".join(lines) + "\n"
 
 
 def _metadata() -> str:

@@ -112,7 +112,10 @@ def radio_error(status: DeviceStatus, fleet: Fleet) -> str | None:
         if interface["state"] != "up" and (interface["name"] == status.device.radio or len(node["interfaces"]) == 1):
             fix = "it keeps trying to rejoin; if this lasts, reboot it" if status.device.radio else "bring it up"
             return f"its radio is dead ({interface['name']} is {interface['state']}); {fix}"
-    expects_neighbors = len(fleet.devices) > 1 and not fleet.desk and fleet.scenario.node.force_beacons
+    if status.device.roams:  # being out of range is part of its experiment
+        return None
+    brokers = [device for device in fleet.devices if not device.roams]
+    expects_neighbors = len(brokers) > 1 and not fleet.desk and fleet.scenario.node.force_beacons
     discovery_time = DISCOVERY * fleet.scenario.node.hello_interval * fleet.scenario.node.time_scale
     if expects_neighbors and not node["neighbors"] and node["uptime"] > discovery_time:
         return "it is isolated: it has no neighbor; move it closer to another running device"
@@ -130,8 +133,13 @@ def split_cells(statuses: Iterable[DeviceStatus]) -> dict[Device, str]:
     return {
         device: f"its radio is in the cell {cell}, but others are in {common}; cells in range merge within a minute"
         for device, cell in cells.items()
-        if cell != common and members.isdisjoint(neighbor["node"] for neighbor in nodes[device]["neighbors"])
+        if cell != common and members.isdisjoint(_peers(device, nodes[device]))
     }
+
+
+def _peers(device: Device, node: dict[str, Any]) -> list[int | None]:
+    """Return a broker's neighbors, or a roaming client's broker."""
+    return [node["parent"]] if device.roams else [neighbor["node"] for neighbor in node["neighbors"]]
 
 
 class Monitor:

@@ -4,13 +4,14 @@ The neighbor table is not sufficient: it reports a link seconds late, and omits 
 """
 
 from functools import partial
+from typing import Protocol
 
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.discovery.hello import SEQUENCE_MODULUS
 from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN
-from roamcast.node.core.link.discovery.neighbors import MAX_NEIGHBORS, Neighbors
-from roamcast.node.environment import Environment
-from roamcast.node.host.network.udp import Receiver, peek_header
+from roamcast.node.core.link.discovery.neighbors import MAX_NEIGHBORS
+from roamcast.node.environment import Environment, Timer
+from roamcast.node.host.network.udp import CLIENT_SAMPLE, SAMPLE, Receiver, peek_header
 from roamcast.node.types import NodeId
 
 MAX_SILENCE = 4.5  # beacon intervals; a contact survives three lost beacons
@@ -23,11 +24,20 @@ def beacon_interval(config: NodeConfig) -> float:
     return config.hello_interval * config.time_scale
 
 
+class BeaconTable(Protocol):
+    """A broker's table of its neighbors, or a roaming client's of its brokers. The methods are those of `Neighbors`."""
+
+    def beacon_sequence(self, node: NodeId, /) -> int | None: ...
+
+    def beacon_interval(self, node: NodeId, /) -> float: ...
+
+
 class _Contact:
     """A node that is being heard, and its beacons since the last `beacons_heard` record. Times are in s."""
 
-    def __init__(self, now: float, sequence: int | None) -> None:
+    def __init__(self, now: float, sequence: int | None, expiry: Timer) -> None:
         self.heard_at = now
+        self.expiry = expiry
         self.received = 0
         self.sent = 0
         self.record_after = FIRST_RECORD_BEACONS
@@ -56,7 +66,7 @@ class _Contact:
 class ContactRecorder:
     """Passes datagrams to a receiver, and records the contacts and beacon losses of the senders that it accepts."""
 
-    def __init__(self, receiver: Receiver, neighbors: Neighbors, env: Environment, config: NodeConfig) -> None:
+    def __init__(self, receiver: Receiver, neighbors: BeaconTable, env: Environment, config: NodeConfig) -> None:
         """`neighbors` is the receiver's table, which decodes the beacons."""
         self._receiver = receiver
         self._neighbors = neighbors
@@ -67,7 +77,7 @@ class ContactRecorder:
         self.is_established = receiver.is_established
 
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
-        sender, epoch, _ = peek_header(datagram)
+        sender, epoch, counter = peek_header(datagram)
         contact = self._contacts.get(sender)
         earlier = self._neighbors.beacon_sequence(sender) if contact is None else None
         if not self._receiver.datagram_received(datagram, signal, source):
@@ -75,11 +85,14 @@ class ContactRecorder:
         if contact is None:
             if len(self._contacts) >= MAX_NEIGHBORS:
                 return True
-            contact = self._contacts[sender] = _Contact(self._env.now(), earlier)
+            expiry = self._env.call_later(self._timeout, partial(self._expire, sender))
+            contact = self._contacts[sender] = _Contact(self._env.now(), earlier, expiry)
             self._env.record("contact_up", peer=sender)
-            self._env.call_later(self._timeout, partial(self._expire, sender))
+        sequence = self._neighbors.beacon_sequence(sender)
+        if sequence is None and counter % CLIENT_SAMPLE == 0 and counter % SAMPLE:  # the transport records the others
+            self._env.record("datagram_heard", peer=sender, epoch=epoch, counter=counter)
         interval = self._neighbors.beacon_interval(sender) * self._time_scale
-        contact.count(self._env.now(), epoch, self._neighbors.beacon_sequence(sender), interval)
+        contact.count(self._env.now(), epoch, sequence, interval)
         if contact.sent >= contact.record_after:
             self._record_beacons(sender, contact)
         return True
@@ -93,9 +106,15 @@ class ContactRecorder:
         contact = self._contacts[sender]
         silence = round(self._env.now() - contact.heard_at, 6)
         if silence < self._timeout - 1e-6:
-            self._env.call_later(self._timeout - silence, partial(self._expire, sender))
+            contact.expiry = self._env.call_later(self._timeout - silence, partial(self._expire, sender))
+        else:
+            self.end(sender)
+
+    def end(self, sender: NodeId) -> None:
+        """End a contact now. A roaming client gives its broker up long before their contact would expire."""
+        if (contact := self._contacts.pop(sender, None)) is None:
             return
-        del self._contacts[sender]
+        contact.expiry.cancel()
         if contact.sent:
             self._record_beacons(sender, contact)
-        self._env.record("contact_down", peer=sender, seconds=silence)
+        self._env.record("contact_down", peer=sender, seconds=round(self._env.now() - contact.heard_at, 6))

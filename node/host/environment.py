@@ -36,6 +36,7 @@ DOWN_REASONS = {
     "restarted": "it restarted",
     "channel": "it does not acknowledge data",
 }
+BROKER_LOST = ("unanswered", "silent")  # reasons of `device_detached`
 # Drop reasons that reveal a node with incompatible settings.
 INCOMPATIBLE = {
     "authenticated": "have a group key, but this node has none",
@@ -94,6 +95,7 @@ class HostEnvironment(Environment):
         self.limiter = RateLimiter(self)  # not the broker's, whose state must be reproducible from the journal
         self.on_timer: Callable[[float], object] | None = None  # observes the lateness of timers
         self.on_shared_id: Callable[[], object] | None = None  # called when another node is found to have this id
+        self.on_broker_lost: Callable[[NodeId], object] | None = None  # a roaming client's broker has fallen silent
         self.location_service: Callable[[NodeId, float], tuple[float, float] | None] | None = None  # of an emulation
 
     def locate(self, node: NodeId) -> tuple[float, float] | None:
@@ -132,6 +134,8 @@ class HostEnvironment(Environment):
         self._warn_operator(kind, fields)
         if self.logs_neighbors and kind in ("neighbor_up", "neighbor_down"):
             self._log_neighbor(fields["neighbor"], fields.get("reason"))
+        if self.on_broker_lost is not None and kind == "device_detached" and fields["reason"] in BROKER_LOST:
+            self.on_broker_lost(fields["broker"])
 
     def _log_neighbor(self, neighbor: int, reason: str | None) -> None:
         if self._neighbor_lines.try_consume(1, self._now):

@@ -9,6 +9,7 @@ from typing import cast
 
 from roamcast.migrations import node_log, node_state
 from roamcast.migrations.formats import NewerFormatError
+from roamcast.node.core.roaming.device import TOKEN_BYTES
 from roamcast.node.host import DaemonError, print_status, xdg_directory
 from roamcast.node.host.adoption import adopt_log
 from roamcast.node.host.files import atomic_write, file_lock, sync_folder
@@ -29,6 +30,21 @@ def default_state(node: NodeId) -> Path:
 def random_epoch() -> Epoch:
     """Return an epoch that differs from earlier ones, even if the clock and the disk were rolled back."""
     return 1 + secrets.randbelow(2**32 - 1)
+
+
+def session_token(state: Path | None) -> bytes:
+    """Return a roaming client's token, which lies beside the state file, or a new one. Raises DaemonError."""
+    if state is None:
+        return os.urandom(TOKEN_BYTES)
+    path = state.with_name(state.name + ".key")
+    if not path.exists():
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(os.urandom(TOKEN_BYTES))
+    token = path.read_bytes()
+    if len(token) != TOKEN_BYTES:
+        raise DaemonError(f"{path}: not the token of a device; if you remove it, the device gets a new identity")
+    return token
 
 
 def claim_state(path: Path, node: NodeId) -> bool:

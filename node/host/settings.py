@@ -74,6 +74,7 @@ class Settings:
     gpsd: str | None = None  # HOST or HOST:PORT
     origin: Sequence[float] | None = None  # latitude and longitude of x = y = 0
     more_interfaces: tuple[str, ...] = ()  # of a gateway
+    roam: bool = False  # the node is a roaming client
 
     @property
     def keyed(self) -> bool:
@@ -209,6 +210,10 @@ def _value_errors(keys: Mapping[str, Any]) -> Iterator[Finding]:
         yield "gpsd", repr(keys["gpsd"]), 'gpsd\'s HOST or HOST:PORT, such as "localhost"'
     if keys.get("more_interfaces") and keys.get("broadcast") not in (None, "255.255.255.255"):
         yield "broadcast", repr(keys["broadcast"]), "255.255.255.255 or no value with several interfaces"
+    if keys.get("roam") and keys.get("more_interfaces"):
+        yield "roam", "true with several interfaces", "one interface, because a roaming client is no gateway"
+    if keys.get("roam") and keys.get("journal"):
+        yield "roam", "true with a journal", "no journal, because only brokers write one"
     if keys.get("family") == "ipv6":
         for key in ("address", "broadcast"):
             if keys.get(key) is not None:
@@ -234,6 +239,15 @@ def path_error(keys: Mapping[str, Any]) -> Finding | None:
             paths[path] = key
     if keys.get("disk") is not None and keys.get("records") is None and keys.get("journal") is None:
         return "disk", f"{keys['disk']}", "records or journal as well, since it limits their size"
+    return None
+
+
+def roaming_error(config: NodeConfig) -> str | None:
+    """Return why a roaming client cannot have this configuration, and the remedy, or None."""
+    for key, allowed in (("advertisements", ["off"]), ("tree", ["maodv", "none"])):
+        if (value := getattr(config, key)) not in allowed:
+            found = f'{key} = "{value}", with which brokers serve no roaming clients'
+            return f'found {found}; use "{allowed[0]}" everywhere'
     return None
 
 

@@ -7,11 +7,28 @@ from typing import Any
 
 from roamcast.node.host import print_status
 from roamcast.node.host.keys import credentials
-from roamcast.node.host.settings import PATHS, NodeFile, Settings, SettingsError, path_error, read, value_error
+from roamcast.node.host.settings import (
+    PATHS,
+    NodeFile,
+    Settings,
+    SettingsError,
+    path_error,
+    read,
+    roaming_error,
+    value_error,
+)
 from roamcast.node.schema.config import keys, overridden_defaults
 from roamcast.node.schema.secret import PLACEHOLDER
 
 _BINDING = ("interface", "more_interfaces", "address")  # an override of one replaces them all
+_DEPENDENT = (
+    "family",
+    "address",
+    "broadcast",
+    "more_interfaces",
+    "roam",
+    "journal",
+)  # can conflict with a flag
 
 
 def load_settings(path: Path | None, overrides: Mapping[str, Any]) -> Settings:
@@ -29,6 +46,8 @@ def load_settings(path: Path | None, overrides: Mapping[str, Any]) -> Settings:
         raise SettingsError(
             f'{source}: node.secret: found "{PLACEHOLDER}", which everybody knows; use `roamcast key new` and `keys`'
         )
+    if settings.roam and (error := roaming_error(settings.config)):
+        raise SettingsError(f"{source}: [node]: {error}")
     if path is not None and file is not None:
         # These come first, because they explain why a key file is not found.
         for warning in _relative_paths(path, file, overrides):
@@ -52,10 +71,8 @@ def _merge(stored: Mapping[str, Any], overrides: Mapping[str, Any], source: Path
         raise SettingsError(
             f'{source}: interface: not found; set `interface = "wlan0"` in node.toml or give --interface wlan0'
         )
-    addressing: dict[str, Any] = {
-        key: values[key] for key in ("family", "address", "broadcast", "more_interfaces") if key in values
-    }
-    if (problem := value_error(addressing) or path_error(values)) is not None:
+    dependent: dict[str, Any] = {key: values[key] for key in _DEPENDENT if key in values}
+    if (problem := value_error(dependent) or path_error(values)) is not None:
         raise SettingsError(f"{source}: {problem[0]}: found {problem[1]}; expected {problem[2]}")
     return values
 

@@ -61,8 +61,22 @@ def test_logs_of_emulated_nodes_give_contacts_from_their_neighbor_tables():
     assert changes(contacts, 0, 1) == changes(contacts, 1, 0) == [(10, 1), (30, 0)]
 
 
-def test_the_links_of_roaming_clients_are_unknown():
-    assert observe([heard(0, 1, 10, 60), history(2, (5, "device_attached", {}))], NodeConfig(), 100.0) is None
+def test_the_links_are_unknown_if_a_roaming_client_recorded_no_contacts():
+    assert observe([heard(0, 1, 10, 60), history(2, (5, "device_attached", {}))], NodeConfig(), 100.0, [2]) is None
+    assert observe([heard(0, 1, 10, 60), history(1, (5, "session_opened", {"device": 2}))], NodeConfig(), 100.0) is None
+
+
+def test_a_roaming_clients_links_are_as_it_heard_its_brokers_and_end_with_their_last_datagrams():
+    def counted(node, peer, received):
+        counts = {"peer": peer, "received": received, "sent": 10}
+        down = {"peer": peer, "seconds": 0.5}
+        return history(
+            node, (20, "contact_up", {"peer": peer}), (30, "beacons_heard", counts), (40.5, "contact_down", down)
+        )
+
+    histories = [counted(5, 0, received=8), counted(0, 5, received=0), heard(0, 5, 50, 70), heard(6, 5, 10, 90)]
+    contacts = observe(histories, SLOW_BEACONS, 100.0, clients={5, 6})
+    assert rows_of(contacts) == [(0, 5, 19, 0.8), (0, 5, 40, 0), (5, 0, 19, 0.8), (5, 0, 40, 0)]
 
 
 @pytest.mark.parametrize(

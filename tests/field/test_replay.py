@@ -170,6 +170,29 @@ def test_a_walk_on_fading_radios_replays_in_mininet(tmp_path):
     assert replay["ratio"] == pytest.approx(walk["ratio"], abs=0.05)  # the weaker direction costs a little
 
 
+def test_a_walk_with_roaming_clients_has_their_handoffs_and_replays_without_a_device(tmp_path):
+    contacts = ["0 2 0 40", "0 3 0 12", "2 3 9 25", "0 3 22 40", "2 4 6 20", "0 4 17 32"]  # host 1 stays at home
+    (tmp_path / "a.contacts").write_text("\n".join([*contacts, "1 2 39.99 40"]))
+    text = (
+        '[run]\nduration = 40\nwarm_up = 3\ndeadline = 3\n[mobility]\ntrace = "a.contacts"\n'
+        "[workload]\nroam = [3, 4]\npublish = [{ hosts = [0], every = 0.05, event = { a = 1 } }]\n"
+        'subscribe = [{ hosts = [3, 4], filter = "a = 1" }]'
+    )
+    scenario = walks.scenario(tmp_path, text=text)
+    logs = walks.write_logs(scenario, tmp_path / "logs")
+    (logs / "1.jsonl").unlink()
+    path = collect([logs], tmp_path / "walk", scenario=scenario).path
+    assert (runs.manifest(path)["roaming"], topologies.load(path / "scenario.toml").workload.roam) == ([3, 4], (2, 3))
+    walk, truth = analyse_run(path), analyse_run(runner.run(scenario, tmp_path / "truth"))
+    observed, true = (one.disruptions.query("kind == 'client' and joined.notna()") for one in (walk, truth))
+    assert observed["host"].tolist() == true["host"].tolist() == [3, 4, 3]
+    assert observed["seconds"].tolist() == pytest.approx(true["seconds"].tolist(), abs=0.06)
+    observed, true = (one.interruptions.query("10 < began < 30") for one in (walk, truth))
+    assert observed["node"].tolist() == true["node"].tolist() == [3, 4, 3]
+    assert observed["seconds"].tolist() == pytest.approx(true["seconds"].tolist(), abs=0.001)
+    assert simulate(topologies.load(path / "scenario.toml"), tmp_path / "replay")["roam_moves"] == 3
+
+
 def history(start, end, *records):
     result = History(3, start, end)
     for t, kind, fields in records:

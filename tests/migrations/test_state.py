@@ -6,8 +6,7 @@ import pytest
 
 from roamcast import ClientError, RoamingClient
 from roamcast.migrations.node_state import FORMAT
-from roamcast.node.client.roaming import _load_token
-from roamcast.node.host.identity import claim_state
+from roamcast.node.host.identity import claim_state, session_token
 from tests.support.stored import archives, name_of, unpack
 
 
@@ -15,7 +14,7 @@ from tests.support.stored import archives, name_of, unpack
 def test_a_roaming_client_keeps_its_identity(archive, tmp_path):
     token = (unpack(archive, tmp_path) / "7.json.key").read_bytes()
     assert claim_state(tmp_path / "7.json", 7)
-    assert _load_token(tmp_path / "7.json") == token
+    assert session_token(tmp_path / "7.json") == token
     assert not claim_state(tmp_path / "7.json", 8)
 
 

@@ -27,7 +27,7 @@ VERBS = {
     "wheels": "download the devices' dependencies, and package Roamcast for them, so that they need no internet access",
     "deploy": "install Roamcast, the keys, the configuration and the services",
     "start": "start the radios, the nodes and the workload, now and after every reboot",
-    "status": "show each device's neighbors, parent, counters and problems",
+    "status": "show each device's neighbors, parent or broker, counters and problems",
     "stop": "stop the nodes and the workload",
     "collect": "merge the nodes' records, from the devices or from copies, into a run directory, and analyse it",
 }
@@ -192,6 +192,8 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
             "parent": "broadcast" if node["mode"] == "broadcast" else "-" if node["parent"] is None else node["parent"],
             "position": "yes" if node["position"] else "no",
         }
+        if status.device.roams:
+            cells |= {"neighbors": "-", "parent": "no broker" if node["parent"] is None else f"broker {node['parent']}"}
     return cells
 
 

@@ -34,11 +34,12 @@ TAKEN_FILE = agent.RADIO_STATE.with_name("taken")
 
 
 class Setup(NamedTuple):
-    """The arguments of a Watchdog."""
+    """The arguments of a Watchdog, and the node's role."""
 
     interface: str
     network: Network
     base_rate: float
+    roams: bool = False
 
 
 class State(Enum):
@@ -104,7 +105,7 @@ class RadioService:
         self.setup = setup
         self.error: str | None = None
         self._state = _saved_state(setup)
-        self._watchdog = Watchdog(*setup)
+        self._watchdog = Watchdog(setup.interface, setup.network, setup.base_rate)
         self._tracker: RunTracker | None = None
         self._attempts = 0
         self._searches = 0
@@ -192,7 +193,7 @@ class RadioService:
             self.error = None
             if self._tracker:
                 self._tracker.note_contact()
-        elif phase is Phase.NO_CONTACT and not self.error:
+        elif phase is Phase.NO_CONTACT and not self.error and not self.setup.roams:  # a client may begin out of range
             self._give_up("no other device was heard; put it next to the others, and compare their [radio]")
 
     def _join(self, reason: str) -> None:
@@ -254,7 +255,9 @@ def _enabled_run() -> agent.RunState | None:
 
 def _read_setup() -> Setup | None:
     file = settings.read(agent.NODE_FILE)
-    return Setup(str(file.keys["interface"]), file.network, file.config.base_rate) if file.network else None
+    if file.network is None:
+        return None
+    return Setup(str(file.keys["interface"]), file.network, file.config.base_rate, bool(file.keys.get("roam")))
 
 
 def _publish(state: agent.RadioState, modified: int) -> None:

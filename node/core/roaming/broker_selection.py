@@ -9,6 +9,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import Neighborhood, Radio
 from roamcast.node.core.link.discovery.binding import Binding
+from roamcast.node.core.link.discovery.hello import SEQUENCE_MODULUS
 from roamcast.node.core.link.discovery.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer
 
@@ -199,6 +200,17 @@ class BrokerSelector(Neighborhood):
         """Return the arrival time (s) of the broker's latest datagram, or minus infinity."""
         candidate = self._candidates.get(node)
         return -math.inf if candidate is None else candidate.entry.heard_at
+
+    def beacon_sequence(self, node: NodeId) -> int | None:
+        """Return the sequence number of the broker's latest beacon modulo SEQUENCE_MODULUS, or None if unknown."""
+        candidate = self._candidates.get(node)
+        sequence = None if candidate is None else candidate.entry.sequence
+        return None if sequence is None else sequence % SEQUENCE_MODULUS
+
+    def beacon_interval(self, node: NodeId) -> float:
+        """Return the longest time (s) between the broker's beacons as it has announced, or else `hello_interval`."""
+        candidate = self._candidates.get(node)
+        return self._config.hello_interval if candidate is None else candidate.entry.interval
 
     def beacon_deadline(self, node: NodeId) -> float:
         """Return the time (s) from which a beacon is missing, unless the broker is heard before."""

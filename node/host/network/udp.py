@@ -45,6 +45,7 @@ READ_BATCH = 256  # datagrams read from the socket per time slice
 MAX_QUEUED = 1024  # received datagrams; further ones are dropped
 MAX_ECHOES = 2048  # own broadcasts that the kernel may still loop back
 SAMPLE = 32  # sender and receiver record one datagram in this many, to align their clocks
+CLIENT_SAMPLE = 4  # likewise for a roaming client, which sends no beacons, and so may send only every 2 s
 
 _FAMILY_NAMES = {"ipv4": "IPv4", "ipv6": "IPv6 link-local"}
 _HEADER = schema.header().layout
@@ -93,6 +94,7 @@ class UdpTransport:
         self._enter_namespace = enter_namespace
         self.address = self.broadcast_address = ""
         self.samples_sent = True  # record some sent datagrams
+        self.is_client = False  # the node is a roaming client, whose samples are mostly unicasts
         self.unsent = 0  # datagrams
         self.refused = 0  # of those, for a socket error or a full buffer
         self.broadcasts_sent = self.received = 0
@@ -145,7 +147,8 @@ class UdpTransport:
         self._sample(datagram)
 
     def _sample(self, datagram: bytes) -> None:
-        if self.record and self.samples_sent and (counter := _HEADER.unpack_from(datagram)[-1]) % SAMPLE == 0:
+        period = CLIENT_SAMPLE if self.is_client else SAMPLE
+        if self.record and self.samples_sent and (counter := _HEADER.unpack_from(datagram)[-1]) % period == 0:
             self.record("datagram_sent", counter=counter)
 
     def unicast(self, destination: NodeId | Address, datagram: bytes) -> None:
@@ -156,6 +159,8 @@ class UdpTransport:
             self.unsent += 1
         elif self.state is None or self._buffer_guard.admits(self._socket, self.state.number, address):
             self._send(datagram, address)
+            if self.is_client:
+                self._sample(datagram)
         else:
             self.unsent += 1
             self.refused += 1

@@ -41,6 +41,13 @@ def test_each_device_has_a_row_and_one_that_failed_sets_the_exit_code(run_status
     assert "roam-3.local (id 3): unreachable" in done.stderr
 
 
+def test_a_roaming_clients_row_names_its_broker(run_status, tmp_path):
+    with (tmp_path / "walk.toml").open("a") as scenario:
+        scenario.write("\n[workload]\nroam = [0, 1]\n")
+    _, attached, alone, *_ = (" ".join(line.split()) for line in run_status().stdout.splitlines())
+    assert ("60 s - broker 0 12" in attached, "1800 s - no broker 12" in alone) == (True, True)
+
+
 def test_each_device_has_a_line_of_json(run_status):
     rows = [json.loads(line) for line in run_status("--json").stdout.splitlines()]
     assert [(row["id"], row["hops"]) for row in rows] == [(0, None), (1, 1), (2, 3), (3, None)]

@@ -122,9 +122,15 @@ def test_a_fleet_catches_up_and_sends_beacons_unless_its_scenario_says_otherwise
     assert (loaded.node.encryption, len(loaded.names)) == (False, 3)
 
 
-def test_a_fleet_has_no_roaming_clients(tmp_path):
-    with pytest.raises(ScenarioError, match="a fleet runs only brokers"):
-        small(tmp_path, scenario="[workload]\nroam = [2]\ncatch_up = false")
+def test_only_the_scenario_makes_a_device_a_roaming_client_and_that_has_one_interface(tmp_path):
+    roaming = "[workload]\nroam = [2]"
+    broker, client = small(tmp_path, scenario=roaming).devices
+    assert (broker.node_file, client.node_file) == ({"interface": "wlan0"}, {"interface": "wlan0", "roam": True})
+    assert (broker.roams, client.roams) == (False, True)
+    with pytest.raises(ScenarioError, match="roam"):
+        small(tmp_path, "roam = true")
+    with pytest.raises(ScenarioError, match="a roaming client is no gateway"):
+        small(tmp_path, 'interface = ["wlan0", "eth0"]', roaming)
 
 
 def test_a_device_has_its_own_login_and_topics_and_files_lie_beside_the_fleet_file(tmp_path):

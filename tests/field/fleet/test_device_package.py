@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import zipfile
+from importlib import metadata
 
 import pytest
 
@@ -56,6 +57,27 @@ def test_only_commands_with_options_for_the_lab_import_from_outside_the_package(
 def is_module(name):
     path = ROOT / "src" / name.replace(".", "/")
     return path.is_dir() or path.with_suffix(".py").is_file()
+
+
+def test_the_wheel_installs_the_plugin_files_with_their_modules_and_their_changes_make_another_build(
+    tmp_path, monkeypatch
+):
+    builds = [device_package.build_id()]
+    monkeypatch.syspath_prepend(tmp_path)
+    for name in ("first", "second"):
+        (tmp_path / f"{name}.py").write_text(f"from helper_of_{name} import PARTS")
+        (tmp_path / f"helper_of_{name}.py").write_text("PARTS = {}")
+    for name in ("first", "second"):
+        monkeypatch.setenv("ROAMCAST_ROUTING_PLUGINS", str(tmp_path / f"{name}.py"))
+        builds.append(device_package.build_id())
+        folder = tmp_path / "installed" / name
+        zipfile.ZipFile(io.BytesIO(device_package.wheel())).extractall(folder)
+        (distribution,) = metadata.distributions(path=[str(folder)])
+        (point,) = distribution.entry_points.select(group="roamcast.parts")
+        assert (point.name, point.attr) == (name, "PARTS")
+        assert (folder / f"{point.module}.py").read_text() == f"from helper_of_{name} import PARTS"
+        assert (folder / f"helper_of_{name}.py").is_file()
+    assert len(set(builds)) == 3
 
 
 def test_the_wheel_replaces_that_of_another_version(tmp_path):

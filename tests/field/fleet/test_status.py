@@ -8,7 +8,7 @@ import pytest
 from roamcast.field.fleet import status, wheelhouse
 from roamcast.node import __version__
 from tests.field.fleet.scripted import ScriptedConnection, device_state, node_status
-from tests.support.inputs.fleet_file import load
+from tests.support.inputs.fleet_file import load, small
 
 
 @pytest.fixture(scope="module")
@@ -16,10 +16,10 @@ def fleet(tmp_path_factory):
     return load(tmp_path_factory.mktemp("fleet"))
 
 
-def report(device, neighbors=(), cell="a", state="up", time=60, uptime=60):
+def report(device, neighbors=(), cell="a", state="up", time=60, uptime=60, parent=None):
     interfaces = [{"name": "wlan0", "state": state, "cell": cell}]
     node = {"interfaces": interfaces, "neighbors": [{"node": node} for node in neighbors], "uptime": uptime}
-    return status.DeviceStatus(device, node, time=time)
+    return status.DeviceStatus(device, node | {"parent": parent}, time=time)
 
 
 def test_a_dead_radio_and_an_isolated_node_are_errors(fleet):
@@ -30,6 +30,18 @@ def test_a_dead_radio_and_an_isolated_node_are_errors(fleet):
 @pytest.mark.parametrize("values", [{"neighbors": [1]}, {"uptime": 1}, {"time": -5}, {"time": 1801}])
 def test_a_node_needs_neighbors_only_while_the_scenario_runs(fleet, values):
     assert status.radio_error(report(fleet.devices[0], **values), fleet) is None
+
+
+def test_neither_a_roaming_client_nor_the_only_broker_needs_neighbors(tmp_path):
+    fleet = small(tmp_path, scenario="[workload]\nroam = [2]")
+    assert [status.radio_error(report(device, time=5), fleet) for device in fleet.devices] == [None, None]
+    assert "dead" in status.radio_error(report(fleet.devices[1], state="down", time=5), fleet)
+
+
+def test_a_client_in_another_cell_needs_a_broker_in_the_common_one(fleet):
+    attached, alone = (replace(device, node_file={"roam": True}) for device in fleet.devices[-2:])
+    reports = [*map(report, fleet.devices[:-2]), report(attached, cell="b", parent=0), report(alone, cell="c")]
+    assert list(status.split_cells(reports)) == [alone]
 
 
 def test_a_device_needs_the_version_and_the_build_of_the_laptop():

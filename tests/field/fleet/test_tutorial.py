@@ -11,6 +11,7 @@ import pytest
 from roamcast import analysis
 from tests.support import pages
 from tests.support.command import here
+from tests.support.inputs import fleet_file
 from tests.support.machines import testbed
 
 COMMANDS = [shlex.split(line)[1:] for block in pages.blocks(testbed.TUTORIAL, "sh") for line in block.splitlines()]
@@ -20,6 +21,11 @@ UNREACHABLE = 6
 
 def test_the_tutorial_has_six_commands():
     assert [words[1] for words in COMMANDS] == ["wheels", "deploy", "start", "status", "stop", "collect"]
+
+
+def test_the_walk_past_three_brokers_has_one_roaming_client(tmp_path):
+    fleet = fleet_file.load(tmp_path, '"walk.toml"', '"path.toml"')
+    assert [device.id for device in fleet.devices if device.roams] == [3]
 
 
 @pytest.mark.expensive

@@ -3,15 +3,14 @@
 import json
 
 from roamcast.migrations.node_state import FORMAT
-from roamcast.node.client.roaming import _load_token
-from roamcast.node.host.identity import claim_state
+from roamcast.node.host.identity import claim_state, session_token
 
 __all__ = ["FORMAT", "layout", "write"]
 
 
 def write(folder):
     claim_state(folder / "7.json", 7)
-    _load_token(folder / "7.json")
+    session_token(folder / "7.json")
 
 
 def layout(folder):

@@ -19,10 +19,11 @@ from roamcast.node import wire
 from roamcast.node.client import ClientError
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.received import Received
-from roamcast.node.client.roaming import RoamingClient, _load_token
+from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
 from roamcast.node.host.files import file_lock
+from roamcast.node.host.identity import session_token
 from roamcast.node.host.keys import keyfile
 from roamcast.node.host.network.udp import SAMPLE
 from roamcast.node.layers.durable.program import Gap
@@ -100,14 +101,14 @@ def test_unsent_events_and_failures_are_reported(caplog):
 
 def test_the_state_file_keeps_the_identity(tmp_path):
     state = tmp_path / "device.json"
-    key = _load_token(state)
-    assert _load_token(state) == key
+    key = session_token(state)
+    assert session_token(state) == key
     assert len(key) == 16
     assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
-    assert _load_token(None) != _load_token(None)
+    assert session_token(None) != session_token(None)
     (tmp_path / "device.json.key").write_bytes(b"short")
     with pytest.raises(DaemonError, match="not the token of a device"):
-        _load_token(state)
+        session_token(state)
 
 
 @pytest.mark.parametrize("option", ["state", "records"])

@@ -75,3 +75,28 @@ def test_other_traffic_keeps_a_contact_up_while_its_beacons_count_as_lost(time_s
         world.recorder.datagram_received(wire.encode(Peer(1, 1), counter, (wire.RelayAck(0),)), None, b"")
         world.run(0.2 * time_scale)
     assert world.beacons(1) == [(0, 5)]
+
+
+def test_a_sender_without_beacons_is_sampled_more_often_for_its_clock():
+    world = RecordedWorld(2)
+    world.link(0, 1)
+    world.run(10)
+    for counter in range(27, 38):
+        world.recorder.datagram_received(wire.encode(Peer(5, 1), counter, (wire.RelayAck(0),)), None, b"")
+    assert [(row["peer"], row["counter"]) for row in world.of_kind("datagram_heard")] == [(5, 28), (5, 36)]
+
+
+def test_a_contact_that_is_ended_early_has_its_last_datagram_and_can_begin_anew():
+    world = RecordedWorld(2)
+    for _ in range(2):
+        world.records.clear()
+        world.link(0, 1)
+        world.run(4)
+        world.unlink(0, 1)
+        world.run(0.3)
+        world.recorder.end(1)
+        world.recorder.end(1)
+        [_], [down] = world.of_kind("contact_up"), world.of_kind("contact_down")
+        assert down["t"] - down["seconds"] == pytest.approx(world.arrivals[-1], abs=1e-5)
+    world.run(10)
+    assert len(world.of_kind("contact_down")) == 1

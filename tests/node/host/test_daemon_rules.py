@@ -72,6 +72,19 @@ def test_a_broker_and_a_roaming_client_both_get_the_group_key(folder, capsys, to
     assert "no group key" not in capsys.readouterr().err
 
 
+def test_a_roaming_node_keeps_its_token_takes_its_position_and_ends_the_contact_with_a_silent_broker(folder):
+    first, second = (run_briefly(folder, roam=True, position=(5, 25)) for _ in range(2))
+    assert first._token == second._token == (folder / "state.key").read_bytes()
+    assert second.clients.locator.point == (5, 25)
+    env = second.env
+    assert (env.transport.is_client, env.on_broker_lost.__func__) == (True, ContactRecorder.end)
+    lost = []
+    env.on_broker_lost = lost.append
+    for broker, reason in enumerate(("unanswered", "better_broker", "silent")):
+        env.record("device_detached", broker=broker, reason=reason)
+    assert lost == [0, 2]
+
+
 @pytest.mark.parametrize(
     ("has_records", "config", "is_recorded"),
     [
@@ -88,7 +101,7 @@ def test_contacts_are_recorded_if_there_are_beacons_and_only_within_the_schedule
     world.envs[0].transport = None
     records = tmp_path / "records" if has_records else None
     settings = Settings(0, config=world.config, records=records, schedule=tmp_path / "schedule")
-    receiver, _ = daemon._broker_services(settings, world.envs[0], world.brokers[0])
+    receiver, _ = daemon._services(settings, world.envs[0], world.brokers[0])
     assert isinstance(receiver, ScheduleFilter)
     assert isinstance(receiver._receiver, ContactRecorder) == is_recorded
 

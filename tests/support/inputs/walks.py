@@ -3,11 +3,13 @@
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 from roamcast import topologies
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.broker.broker import Broker
+from roamcast.node.device import Device
 from roamcast.node.host.contacts import ContactRecorder
 from tests.support.inputs.field_logs import WALK, record, write
 
@@ -41,6 +43,13 @@ class _FieldBroker(Broker):
         self.datagram_received = ContactRecorder(broker, self.neighbors, env, config).datagram_received
 
 
+class _FieldDevice(Device):
+    def __init__(self, node, epoch, config, env, *rest):
+        super().__init__(node, epoch, config, env, *rest)
+        device = SimpleNamespace(datagram_received=self.datagram_received, is_established=self.is_established)
+        self.datagram_received = ContactRecorder(device, self.brokers, env, config).datagram_received
+
+
 def write_logs(walk: topologies.Scenario, folder: Path, clients: dict[int, str] | None = None) -> Path:
     """Simulate a scenario, and return the folder with its nodes' logs. `clients` renames the nodes' clients."""
     clock = Clock()
@@ -57,8 +66,9 @@ def write_logs(walk: topologies.Scenario, folder: Path, clients: dict[int, str] 
     recorders = SimpleNamespace(
         world_records=lambda: lambda kind, **fields: None, node_records=partial(partial, add), flush=lambda: None
     )
-    simulated = ScenarioSimulation(walk, walk.movement(), recorders, clock, make_broker=_FieldBroker)
-    clock.run(walk.run.duration)
+    with mock.patch("roamcast.emulation.devices.Device", _FieldDevice):
+        simulated = ScenarioSimulation(walk, walk.movement(), recorders, clock, make_broker=_FieldBroker)
+        clock.run(walk.run.duration)
     for broker in filter(None, simulated.simulation.brokers):
         broker.stop()
     return write(folder, **logs)

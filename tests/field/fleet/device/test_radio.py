@@ -160,6 +160,14 @@ def test_a_hidden_home_network_is_found(device):
     assert device.visits(700) == ["cell", "home"]
 
 
+def test_a_roaming_client_may_begin_out_of_range(device):
+    device.service = radio.RadioService(SETUP._replace(roams=True))
+    device.has_traffic = False
+    device.start(1800)
+    assert device.visits(1700) == ["cell"]
+    assert device.visits(200) == ["cell", "home"]
+
+
 def test_a_device_that_never_hears_another_returns(device):
     device.has_traffic = False
     device.start(86400)

@@ -91,6 +91,15 @@ def test_strangers_do_not_displace_the_address_of_an_established_peer(monkeypatc
     assert unicasts == ["127.0.0.2", "127.0.0.5"]
 
 
+@pytest.mark.parametrize(("is_client", "counters"), [(False, []), (True, [4, 8])])
+def test_only_a_roaming_client_samples_its_unicasts(host, unicasts, is_client, counters):
+    host.transport.is_client = is_client
+    host.hear("127.0.0.2", 5, 1)
+    for counter in range(1, 10):
+        host.transport.unicast(5, datagram(1, counter))
+    assert host.records == [("datagram_sent", counter) for counter in counters]
+
+
 def test_sender_and_receiver_record_the_same_datagrams_to_align_their_clocks(host, unicasts):
     for counter in (udp.SAMPLE - 1, udp.SAMPLE, 2 * udp.SAMPLE):
         host.transport.broadcast(datagram(1, counter))
