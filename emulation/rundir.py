@@ -227,8 +227,8 @@ class RunDirectory:
         """Copy an input file, or the files of a folder, into the directory. Raises DiskFull."""
         if not file.is_dir():
             return self._write(name, file.read_bytes())
-        for part in filter(Path.is_file, file.iterdir()):
-            self.keep(f"{name}/{part.name}", part.read_bytes())
+        for part in filter(Path.is_file, [*file.iterdir(), *file.glob("*=*/**")]):  # with Spark's partitions
+            self.keep(f"{name}/{part.relative_to(file)}", part.read_bytes())
 
     def keep(self, name: str, content: bytes) -> None:
         """Store a file, creating its subfolder if needed. Raises DiskFull."""

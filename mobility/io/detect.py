@@ -50,7 +50,7 @@ def format_of(path: Path | str, columns: str | None = None) -> str:
                 else "found a table without known headings"
             )
             raise TraceError(path, None, f"{found}; {lookalikes.TABLE_HINT}")
-        if seen:
+        if seen and not sure:
             raise TraceError(path, None, f"found the unknown headings {seen}; give format = {format_choices(possible)}")
         found = f"looks like {guess[0]}, but could be something else" if guess else "could be read in several ways"
         raise TraceError(path, None, f"{found}; give format = {format_choices(possible)}")
@@ -90,7 +90,9 @@ def split_folder(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
     matches = list[Path]()
     others = list_folder(folder, subfolders=True)
     for file in list_folder(folder):
-        (matches if _has_ending(format, file) or format.recognize(Head(file)) is not Match.NO else others).append(file)
+        is_partition = file.parent != folder  # its header lacks a column
+        is_match = is_partition or _has_ending(format, file) or format.recognize(Head(file)) is not Match.NO
+        (matches if is_match else others).append(file)
     if not matches:
         raise TraceError(folder, None, f"found no {format.name} file in this folder; give one with a file per host")
     return matches, others

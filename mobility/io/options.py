@@ -49,6 +49,9 @@ class TableOptions(BaseModel):
     encoding: Annotated[str, AfterValidator(_check_encoding)] | None = Field(
         None, description='the encoding of a table, such as `"cp1252"` for Windows-1252; by default UTF-8'
     )
+    sheet: str | None = Field(
+        None, max_length=100, description="the name of a workbook's sheet; by default the first with such a table"
+    )
 
     def for_table(self) -> Options:
         """Return these keys alone, as reader options."""

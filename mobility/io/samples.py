@@ -3,7 +3,7 @@
 import math
 from array import array
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Iterable
 from pathlib import Path
 
 import numpy as np
@@ -27,6 +27,7 @@ _SPIKE_SPEED = 15.0  # m/s that a spike exceeds
 _SPIKE_FACTOR = 5.0  # times the host's median speed, likewise
 _MAX_SPIKE_FIXES = 5
 NO_FIX = "records without a fix skipped"
+UNTIMED = "untimed points skipped"
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
 _ABSENT, _2D, _3D = 0.0, 2.0, 3.0  # kinds of rows
 
@@ -71,11 +72,11 @@ class Samples:
             raise TraceError(self._files[-1], line, f"found more than {MAX_SAMPLES} positions; split the trace")
         self._rows.fromlist([line, index, _2D if z is None else _3D, time, x, y, z or 0.0])
 
-    def extend(self, lines: np.ndarray, hosts: Sequence[str], times: np.ndarray, points: np.ndarray) -> None:
-        """Add positions (k, 3) of declared hosts. A height may be NaN, and an x of NaN marks an absence."""
+    def extend(self, lines: np.ndarray, hosts: Iterable[str], times: np.ndarray, points: np.ndarray) -> None:
+        """Add positions (k, 3). A height or a time may be NaN, and an x of NaN marks an absence."""
         if len(self) + len(lines) > MAX_SAMPLES:
             raise TraceError(self._files[-1], None, f"found more than {MAX_SAMPLES} positions; split the trace")
-        indexes = np.fromiter(map(self._hosts.__getitem__, hosts), float, len(hosts))
+        indexes = [self._hosts.get(host) or self.declare(line, host) for line, host in zip(lines.tolist(), hosts)]
         kinds = np.select(list(np.isnan(points[:, [0, 2]]).T), (_ABSENT, _2D), _3D)
         self._rows.frombytes(np.column_stack((lines, indexes, kinds, times, np.nan_to_num(points))).tobytes())
 
@@ -83,11 +84,6 @@ class Samples:
         """Mark the host absent from `time` until its next position. Pass `after(t)` if it is still present at t."""
         self.add(line, host, time, 0.0, 0.0)
         self._rows[_KIND - 7] = _ABSENT
-
-    def time_span(self) -> tuple[float, float]:
-        """Return the first and the last time (s) so far, which are 0 without any sample."""
-        times = np.frombuffer(self._rows)[_TIME::7]
-        return (float(times.min()), float(times.max())) if len(times) else (0.0, 0.0)
 
     def could_be_degrees(self) -> bool:
         """Return whether there are positions, and all are valid as longitude and latitude."""
@@ -119,6 +115,7 @@ class Samples:
         if not table[:, _KIND].any():
             raise FormatMismatch(source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
+        table = self._place_untimed(table)
         if degrees and recorded:
             table = self._drop_null_fixes(table)
         origin = self._project(table) if degrees else None
@@ -161,10 +158,25 @@ class Samples:
     def _check(self, table: np.ndarray, degrees: bool) -> None:
         plane = (("longitude", 180.0), ("latitude", 90.0)) if degrees else (("x", MAX_MAGNITUDE), ("y", MAX_MAGNITUDE))
         for column, (name, limit) in enumerate((("time", MAX_MAGNITUDE), *plane, ("height", MAX_MAGNITUDE)), _TIME):
-            invalid = np.flatnonzero(~(np.abs(table[:, column]) <= limit))
+            invalid = np.flatnonzero(np.abs(table[:, column]) > limit)
             if len(invalid):
                 found = f"{name} {table[invalid[0], column]:.15g}"
                 raise self._error(invalid[0], found, f"expected a number within +-{limit:g}")
+
+    def _place_untimed(self, table: np.ndarray) -> np.ndarray:
+        """Let each host without any time stand at its first position throughout, and drop the other untimed rows."""
+        is_untimed = np.isnan(table[:, _TIME])
+        if not is_untimed.any():
+            return table
+        timed, untimed = table[~is_untimed], table[is_untimed]
+        hosts, first_rows = np.unique(untimed[:, _HOST], return_index=True)
+        standing = untimed[first_rows[~np.isin(hosts, timed[:, _HOST])]]
+        self._source.count(UNTIMED, len(untimed) - len(standing))
+        self._source.count("hosts without times stand still", len(standing))
+        ends = np.unique([timed[:, _TIME].min(), timed[:, _TIME].max()] if len(timed) else [0.0])
+        copies = np.repeat(standing, len(ends), axis=0)
+        copies[:, _TIME] = np.tile(ends, len(standing))
+        return np.concatenate((timed, copies))
 
     def _drop_null_fixes(self, table: np.ndarray) -> np.ndarray:
         """Drop the 0, 0 of receivers without a fix, unless the trace comes within a degree of that point."""
@@ -205,7 +217,7 @@ class Samples:
         fixes = np.flatnonzero(rows[:, _KIND] != _ABSENT)
         spikes = fixes[_find_spikes(rows[fixes, _TIME], rows[fixes, _X:_Z], self._source.options.max_speed)]
         self._source.count("position spikes dropped", len(spikes))
-        return np.delete(rows, spikes, axis=0)
+        return np.delete(rows, spikes, axis=0) if len(spikes) else rows  # which saves a copy
 
     def _project(self, table: np.ndarray) -> Origin:
         """Replace degrees by meters."""

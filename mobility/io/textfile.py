@@ -36,6 +36,7 @@ MAX_HOSTS = 100_000  # of a trace
 _UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
 _WORKBOOK_PARTS = {"xl/workbook.xml", "xl/workbook.bin", "content.xml"}  # of .xlsx, .xlsb and .ods
 _TAR = slice(257, 263)  # the magic number of a tar archive
+_PARTITION = re.compile(r"\w[\w %]*=")
 _BLOCK = 1 << 13  # characters that are read at a time
 # magic numbers of unsupported archives
 _ARCHIVES = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
@@ -197,16 +198,24 @@ def _is_workbook(path: Path) -> bool:
 
 
 def list_folder(folder: Path, subfolders: bool = False) -> list[Path]:
-    """Return the visible files of a folder, or its subfolders, with node2 before node10. Raises TraceError."""
+    """Return the visible files of a folder, or its subfolders, with node2 before node10. Raises TraceError.
+
+    Subfolders such as `node=ann` are Spark's partitions, whose files count as the folder's own.
+    """
     try:
         with os.scandir(folder) as scan:
             entries = {entry.name: entry.is_dir() for entry in islice(scan, MAX_HOSTS + 1)}
     except OSError as error:
         raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
-    if len(entries) > MAX_HOSTS:
+    found = []
+    for name in sorted(entries, key=natural_key):
+        if entries[name] and _PARTITION.match(name) and not os.path.islink(folder / name):
+            found += list_folder(folder / name, subfolders)
+        elif name[0] != "." and entries[name] == subfolders:
+            found.append(folder / name)
+    if max(len(entries), len(found)) > MAX_HOSTS:
         raise TraceError(folder, None, f"found more than {MAX_HOSTS} files; give at most that many")
-    names = [name for name, is_folder in entries.items() if name[0] != "." and is_folder == subfolders]
-    return [folder / name for name in sorted(names, key=natural_key)]
+    return found
 
 
 def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:

@@ -8,7 +8,7 @@ from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.mobility.io.contacts.common import named_contacts
 from tests.support.inputs.tables import WRITERS, write_table
 
-ANN, BEN = "Jürgen Lee", "0a:1b:2c"
+ANN, BEN = "0a:1b:2c", "Jürgen Lee"
 
 
 def load(folder, keys):
@@ -41,7 +41,7 @@ def test_all_kinds_are_read_from_each_container_and_again_from_the_run(tmp_path,
     assert content(topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")) == content(scenario)
     assert mobility.format_of(tmp_path / "radio.links" / name) == "links"
     contacts = mobility.read(write_table(tmp_path, name, "a,b,start,end", (ANN, BEN, 0, 5), (ANN, BEN, 7, 9)))
-    assert named_contacts(contacts) == [(BEN, ANN, 0, 5), (BEN, ANN, 7, 9)]
+    assert named_contacts(contacts) == [(ANN, BEN, 0, 5), (ANN, BEN, 7, 9)]
 
 
 def test_one_unusual_name_leaves_the_churn_with_its_host(tmp_path):

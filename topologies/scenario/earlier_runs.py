@@ -17,7 +17,7 @@ from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables import availability, dates, times
-from roamcast.mobility.io.tables.column import Cells, Column
+from roamcast.mobility.io.tables.column import Column
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
 from roamcast.mobility.io.textfile import WrongEncoding, read_lines
 from roamcast.topologies.scenario.inputs import publications
@@ -77,7 +77,7 @@ def _number_keys(table: Table, role: str, column: Column) -> Tables:
         headings = [f"{name}:number" if name in codes and ":" not in name else name or "-" for name in table.header]
         return {"columns": ",".join(headings)}
     try:
-        column.decimal_mark(list(table.columns.values()), table.container.separator)
+        column.decimal_mark(table.columns.values(), table.container.separator)
     except TraceError:
         return {"decimal": "," if table.container.separator == ";" and "," in "".join(column.shapes) else "."}
     return {}
@@ -88,7 +88,7 @@ def _time_keys(table: Table, column: Column, has_unit: bool) -> Tables:
         if match := re.fullmatch(pattern, column.first):
             return {"time_format": match.expand(notation)}
     if dates.NUMERIC_DATE.search(column.first):  # the order without a pause of a day, or else the day first
-        cells = Cells(filter(dates.NUMERIC_DATE.search, chain(*(each.given for each in times.date_columns(table)))))
+        cells = list(filter(dates.NUMERIC_DATE.search, chain(*(each.given for each in times.date_columns(table)))))
         by_day, by_month = (np.sort(dates.unix_times(cells, day_first)) for day_first in (True, False))
         longest = [
             np.nan_to_num(np.diff(seconds, prepend=seconds[0]), nan=np.inf).max() for seconds in (by_day, by_month)

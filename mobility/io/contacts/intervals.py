@@ -20,7 +20,7 @@ from roamcast.mobility.io.contacts.common import (
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, name_in, roles_by_heading
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
-from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.tables.times import read_ends, read_moments
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
@@ -78,11 +78,10 @@ def _read(source: Source, haggle: bool) -> Movement:
     a, b = columns["a"].cells, columns["b"].cells
     if [columns["a"].first, columns["b"].first] in (["a", "contact"], ["a", "range"]):
         raise table.error('looks like ION\'s contact plan; give format = "ion"')
-    times = TimeReader(lambda: [table])
-    starts = times.moments(table, "start", zip(a, b))
+    starts = read_moments(table, "start", zip(a, b))
     end = "end" if "end" in columns else "duration"
     ups = columns["start"].require(starts.seconds)
-    downs = columns[end].require(times.ends(table, end, starts))
+    downs = columns[end].require(read_ends(table, end, starts))
     if step := source.options.step:  # rounded, so that sightings 0.1 s apart touch
         ups, downs = to_microseconds(ups), to_microseconds(np.where(ups == downs, downs + step, downs))
     parser.add_table(table, ups, downs)

@@ -7,7 +7,7 @@ from roamcast.mobility.io.contacts.common import MAX_RECORDS, ContactParser, to_
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import TIME_HEADINGS, roles_by_heading
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
-from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.tables.times import read_moments
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
@@ -67,7 +67,7 @@ def _read(source: Source) -> Movement:
     if not source.options.step:
         source.assume(f"slots of {SLOT} s")
     table = read_table(source.path, source, _KIND)
-    times = TimeReader(lambda: [table]).moments(table, "time", [None] * len(table.lines))
+    times = read_moments(table, "time")
     ends = table.columns["time"].require(times.seconds)
     parser.add_table(table, to_microseconds(ends - slot), to_microseconds(ends))  # so that slots of 0.1 s touch
     return parser.movement()

@@ -11,7 +11,7 @@ import numpy as np
 
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
-from roamcast.mobility.io.samples import MAX_NAME, MAX_SAMPLES, NO_FIX, Samples
+from roamcast.mobility.io.samples import MAX_NAME, MAX_SAMPLES, NO_FIX, UNTIMED, Samples
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, Truncated
 from roamcast.mobility.io.values import infer_time_unit, is_number, number, timestamp
 from roamcast.mobility.movement import Movement
@@ -106,7 +106,7 @@ class FixCollector:
         """Add the timed fixes to a host."""
         for line, time, x, y, z in fixes:
             if math.isnan(time):
-                self.source.count("untimed points skipped")
+                self.source.count(UNTIMED)
                 continue
             self.samples.add(int(line), host, time, x, y, z if z > _UNKNOWN_HEIGHT else None)
 

@@ -9,7 +9,7 @@ from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.samples import GAP_OPTIONS, NO_FIX, Samples
 from roamcast.mobility.io.tables.headings import roles_by_heading
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
-from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.tables.times import read_moments
 from roamcast.mobility.movement import Movement
 
 RECEIVER = "receiver"  # the file does not name it
@@ -33,7 +33,7 @@ _KIND = Kind(
 
 def _read(source: Source) -> Movement:
     table = read_table(source.path, source, _KIND)
-    times = TimeReader(lambda: [table]).moments(table, "time", [None] * len(table.lines))
+    times = read_moments(table, "time")
     seconds = table.columns["time"].require(times.seconds).tolist()
     samples = Samples(source)
     for end, hosts in (("tx", _senders(table)), ("rx", [RECEIVER] * len(seconds))):

@@ -3,25 +3,28 @@
 See docs/reference/formats/simulators.md and "FCDOutput" in SUMO's manual.
 """
 
+import math
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from html import escape
 from pathlib import Path
 
-from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Source, Target
+import numpy as np
+
+from roamcast.mobility.io.base import TRUNCATED, Capabilities, Files, Format, Head, Source, Target
+from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.samples import MAX_NAME, Samples
 from roamcast.mobility.io.simulators.common import (
     Snapshot,
     add_snapshots,
-    line_error,
-    numbers,
     records,
     sample_snapshots,
     sure_if,
 )
-from roamcast.mobility.io.tables.containers import Container, head_rows
+from roamcast.mobility.io.tables.headings import find_roles
+from roamcast.mobility.io.tables.table import Kind, Table, read_table
 from roamcast.mobility.io.textfile import TraceError, Truncated
 from roamcast.mobility.io.values import number
 from roamcast.mobility.io.xmlfile import Element, elements
@@ -29,6 +32,9 @@ from roamcast.mobility.movement import Movement
 
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
+_FIELDS = ("id", "x", "y", "z", "type", "lane", "edge")
+_ROLES = {f"{kind}{field}": f"{kind}_{field}" for kind in _KINDS for field in _FIELDS} | {"timesteptime": "time"}
+_PLAIN_ROLES = {field: f"vehicle_{field}" for field in _FIELDS} | {"time": "time"}  # --output.column-header plain
 _BOOLEANS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _TYPES = {"DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
 _TYPES |= {f"DEFAULT_{name}TYPE": "vehicle" for name in ("VEH", "BIKE", "TAXI", "RAIL")}
@@ -68,50 +74,68 @@ def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
             step.add(element.line, _host_name(owners, element.tag, element.require("id")), _point(element))
 
 
-def _tagged(headings: Sequence[str]) -> list[str]:
-    """Return the headings with the tags that `--output.column-header plain` leaves out."""
-    headings = [heading.strip().lower() for heading in headings]
-    is_plain = headings[:4] == ["time", "id", "x", "y"] and "type" in headings and {"lane", "edge"} & {*headings}
-    return ["timestep_time", *(f"vehicle_{name}" for name in headings[1:])] if is_plain else headings
+def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
+    """Return the columns in use. Plain headings must be in SUMO's order, since any table could have them."""
+    plain = find_roles(headings, _PLAIN_ROLES)
+    is_in_order = [plain.get(role) for role in ("time", "vehicle_id", "vehicle_x", "vehicle_y")] == [0, 1, 2, 3]
+    if is_in_order and "vehicle_type" in plain and plain.keys() & {"vehicle_lane", "vehicle_edge"}:
+        return plain
+    return index if "time" in index and _kinds_in(index) else {}
 
 
-def _is_header(cells: Sequence[str]) -> bool:
-    return len(cells) > 1 and "timestep_time" in _tagged(cells)
+def _kinds_in(roles: Collection[str]) -> list[str]:
+    return [kind for kind in _KINDS if all(f"{kind}_{field}" in roles for field in ("id", "x", "y"))]
 
 
-def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
-    path = source.path
-    rows = Container(source, _is_header).rows(path)
+_TABLE = Kind(
+    roles=_ROLES,
+    select=_select,
+    missing="of floating car data",
+    hint=f"expected {_HEADER}",
+    may_break_off=True,
+    has_unused_columns=True,
+)
+
+
+def _table_snapshots(source: Source) -> Iterator[Snapshot]:
+    table = read_table(source.path, source, _TABLE)
+    kinds = _kinds_in(table.columns)
+    points = {kind: _points(table, kind) for kind in kinds}
+    texts = {role: column.cells for role, column in table.columns.items() if not role.endswith(("_x", "_y", "_z"))}
     owners = dict[str, str]()
     step = None
-    line, header = next(rows, (1, ()))
-    columns = _tagged(header)
-    kinds = [kind for kind in _KINDS if {"timestep_time", f"{kind}_id", f"{kind}_x", f"{kind}_y"} <= set(columns)]
-    if not kinds:
-        raise line_error(path, line, _HEADER)
-    if len(set(columns)) < len(columns):
-        raise TraceError(path, line, "found two columns with the same name; keep one")
-    for line, cells in rows:
-        if len(cells) != len(columns):
-            error = Truncated if len(cells) < len(columns) and next(rows, None) is None else TraceError
-            raise error(path, line, f"found {len(cells)} columns instead of {len(columns)}; give complete rows")
-        row = dict(zip(columns, map(str.strip, cells)))
-        time = _time(path, line, row["timestep_time"])
+    for position, (line, time, *cells) in enumerate(zip(table.lines, _times(table), *texts.values())):
         if step is None or time != step.time:
             if step:
                 yield step
-            step = Snapshot(path, line, time)
+            step = Snapshot(source.path, line, time)
+        row = dict(zip(texts, cells))
         for kind in kinds:
             name = row[f"{kind}_id"]
-            x = row[f"{kind}_x"]
-            y = row[f"{kind}_y"]
-            z = row.get(f"{kind}_z")
+            point = [value for value in points[kind][position].tolist() if not math.isnan(value)]
             if (actual := _kind(row, kind)) not in _KINDS:
                 source.count("container records skipped")
-            elif name or x or y or z:
-                step.add(line, _host_name(owners, actual, name), numbers(path, line, (x, y, z) if z else (x, y)))
-    if step:
+            elif name or point:
+                step.add(line, _host_name(owners, actual, name), point)
+    if step and TRUNCATED not in source.counts:  # or else it may lack some hosts
         yield step
+
+
+def _times(table: Table) -> Iterator[float]:
+    column = table.columns["time"]
+    if _CLOCK.fullmatch(column.first):
+        return map(partial(_time, table.path), table.lines, column.cells)
+    return map(float, column.require(table.measures(column, SECONDS)))
+
+
+def _points(table: Table, kind: str) -> np.ndarray:
+    """Return x, y and perhaps z of each row, and NaN where a row has no object of this kind."""
+    columns = [table.columns[role] for role in (f"{kind}_x", f"{kind}_y", f"{kind}_z") if role in table.columns]
+    points = np.column_stack([table.numbers(column) for column in columns])
+    has_object = table.columns[f"{kind}_id"].where(bool) | ~np.isnan(points).all(axis=1)
+    for axis, column in enumerate(columns[:2]):
+        column.refuse(has_object & np.isnan(points[:, axis]), "expected a number")
+    return points
 
 
 def _kind(row: dict[str, str], kind: str) -> str:
@@ -238,8 +262,9 @@ FCD_CSV = replace(
     name="fcd-csv",
     title="SUMO's floating car data (FCD, CSV or Parquet)",
     endings=(".fcd.csv",),
-    recognize=lambda head: sure_if(any(map(_is_header, head_rows(head, _is_header)))),
-    read=partial(_read, _csv_snapshots),
+    recognize=lambda head: sure_if(_TABLE.has_header(head)),
+    read=partial(_read, _table_snapshots),
+    options=(*FCD.options, "decimal", "encoding", "sheet"),
     write=_write_csv,
     capabilities=replace(FCD.capabilities, names=rf"[\w.:#/-]{{1,{MAX_NAME}}}", degrees="never"),
 )

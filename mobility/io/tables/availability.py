@@ -14,6 +14,7 @@ column, such as a cause. Otherwise they are refused.
 import math
 import re
 from collections.abc import Sequence
+from itertools import compress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,7 +27,7 @@ from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.tables.column import is_numeric
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, roles_by_heading
 from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, Table, read_table
-from roamcast.mobility.io.tables.times import CLOCK, DAY, PERIOD_ROLES, TimeReader, Times
+from roamcast.mobility.io.tables.times import CLOCK, DAY, PERIOD_ROLES, Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
 
@@ -106,16 +107,10 @@ def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
 
 def _infer_headings(cells: Sequence[str]) -> list[str]:
     """Return the headings of a row with a time, a host and a state in words. Of two numbers, the time is first."""
-    states = []
-    others = []
-    for column, cell in enumerate(cells[:3]):
-        if _word(cell) in _IS_UP and not is_numeric(cell):
-            states.append(column)
-        else:
-            others.append(column)
-    times = [column for column in others if _DATE_OR_CLOCK.match(cells[column])]
-    times += [column for column in others if is_numeric(cells[column])]
-    if len(states) != 1 or len(others) != 2 or not times:
+    states = [column for column, cell in enumerate(cells[:3]) if _word(cell) in _IS_UP and not is_numeric(cell)]
+    times = [column for column, cell in enumerate(cells[:3]) if _DATE_OR_CLOCK.match(cell)]
+    times += [column for column, cell in enumerate(cells[:3]) if is_numeric(cell)]
+    if len(states) != 1 or len(cells) < 3 or not times:
         return []
     headings = ["node", "node", "node", FREE_TEXT]
     headings[states[0]] = "state"
@@ -139,12 +134,14 @@ def read(path: Path, options: Options) -> Availability:
     table = read_table(path, source, KIND)
     if not table.lines:
         raise TraceError(path, None, "found no session; add rows below the header")
+    hosts = table.columns["node"]
+    hosts.refuse(~hosts.where(bool), "expected a host")
     rows_by_host: dict[str, list[int]] = {}
-    for row, host in enumerate(table.columns["node"].cells):
+    for row, host in enumerate(hosts.cells):
         rows_by_host.setdefault(host, []).append(row)
     sessions = {}
     if "time" in table.columns:
-        times = TimeReader(lambda: [table]).moments(table, "time", table.columns["node"].cells)
+        times = read_moments(table, "time", hosts.cells)
         seconds = table.columns["time"].require(times.seconds)
         changes = list(zip(seconds.tolist(), table.lines, table.columns["state"].cells))
         for host, rows in rows_by_host.items():
@@ -155,9 +152,9 @@ def read(path: Path, options: Options) -> Availability:
         for host, rows in rows_by_host.items():
             sessions[host] = _merge(path, host, _sessions_from_periods([periods[row] for row in rows]))
     lines = {host: table.lines[rows[0]] for host, rows in rows_by_host.items()}
-    notes = source.phrases() + [warning.message for warning in lint.check_names(list(sessions), path.name)]
+    warnings = [*source.warnings, *lint.check_names(list(sessions), path.name)]
     first, last = float(seconds.min()), float(seconds.max())
-    return Availability(sessions, lines, first, last, times.is_dated, times.is_clock, notes, source.warnings)
+    return Availability(sessions, lines, first, last, times.is_dated, times.is_clock, source.phrases(), warnings)
 
 
 def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
@@ -169,10 +166,9 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
     first, second = (role for role in columns if role in (*PERIOD_ROLES, "duration"))
     if first in ("end", "duration"):
         first, second = second, first
-    reader = TimeReader(lambda: [table])
-    times = reader.moments(table, first, columns["node"].cells)
+    times = read_moments(table, first, columns["node"].cells)
     starts = times.seconds
-    ends = np.nan_to_num(reader.ends(table, second, times), nan=math.inf)
+    ends = np.nan_to_num(read_ends(table, second, times), nan=math.inf)
     if "state" in columns:
         are_up = [_is_session(table, line, state) for line, state in zip(table.lines, columns["state"].cells)]
     else:
@@ -187,23 +183,13 @@ def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
         starts, ends = ends, np.nan_to_num(starts, nan=math.inf)
         are_up = [second == "up"] * len(starts)
     columns[first].require(starts)
-    for row in np.flatnonzero(ends < starts).tolist():
-        raise TraceError(
-            table.path, table.lines[row], "found a period that ends before it starts; expected start <= end"
-        )
-    if first == "start" and "state" not in columns:
-        _check_meaning(table, starts)
-    return times, list(zip(map(Period, starts.tolist(), ends.tolist(), table.lines), are_up))
-
-
-def _check_meaning(table: Table, starts: np.ndarray) -> None:
-    """Refuse periods that could be sessions or outages. A list of outages does not begin with all hosts down."""
-    hosts = table.columns["node"].cells
-    up_at_zero = {host for host, start in zip(hosts, starts) if start == 0}
-    if up_at_zero == set(hosts) and len(table.roles) == len(table.columns):
+    columns[second].refuse(ends < starts, "expected start <= end, but the period ends before it starts")
+    if first == "start" and "state" not in columns:  # a list of outages does not begin with all hosts down
+        up_at_zero = set(compress(columns["node"].cells, starts == 0))
+        if up_at_zero != set(columns["node"].cells) or "" in table.roles:
+            raise table.error(f"found periods that could be uptime or downtime; set {_choices(table)}")
         table.source.guess("periods are read as uptime", f"set {_choices(table)}")
-    else:
-        raise table.error(f"found periods that could be uptime or downtime; set {_choices(table)}")
+    return times, list(zip(map(Period, starts.tolist(), ends.tolist(), table.lines), are_up))
 
 
 def _choices(table: Table) -> str:

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from itertools import chain, islice
 from pathlib import Path
@@ -11,7 +12,6 @@ from typing import Any
 
 from roamcast.mobility.io.base import HEAD_LINES, Head, Source
 from roamcast.mobility.io.jsonfile import parse_json, read_json
-from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables import delimited, parquet, workbook
 from roamcast.mobility.io.tables.column import MISSING
@@ -34,40 +34,35 @@ def container_of(head: Head) -> str:
 
 def check_length(path: Path, max_rows: int) -> None:
     """Refuse a text file with too many lines, without parsing them. Raises TraceError."""
-    count = 0
     with open_bytes(path) as stream:
-        for block in iter(partial(stream.read, 1 << 20), b""):
-            count += block.count(b"\n") or block.count(b"\r")
-            if count > max_rows + HEAD_LINES:
-                raise TraceError(path, None, f"found more than {max_rows:,} lines; split the table")
+        blocks = iter(partial(stream.read, 1 << 20), b"")
+        if sum(block.count(b"\n") or block.count(b"\r") for block in blocks) > max_rows + HEAD_LINES:
+            raise TraceError(path, None, f"found more than {max_rows:,} lines; split the table")
 
 
+@dataclass
 class Container:
     """Reads the rows of a file, and keeps what else it says. All methods raise TraceError."""
 
-    def __init__(self, source: Source, is_header: IsHeader, max_rows: int = MAX_SAMPLES) -> None:
-        self.separator = ","
-        self.is_text = False
-        self.types: dict[int, set[type]] = {}  # `Column.types`, by position
-        self.titles: list[str] = []  # the lines of text above the header
-        self.comments: dict[int, str] = {}  # by line
-        self._source = source
-        self._is_header = is_header
-        self._max_rows = max_rows
+    source: Source
+    is_header: IsHeader
+    max_rows: int = MAX_SAMPLES
+    separator: str = ""  # of text
+    types: dict[int, set[type]] = field(default_factory=dict)  # `Column.types`, by position
+    titles: list[str] = field(default_factory=list)  # the lines of text above the header
+    comments: dict[int, str] = field(default_factory=dict)  # by line
 
     def rows(self, path: Path) -> Rows:
         """Return the rows that are not empty. The names of Parquet's columns and JSON's keys are row 0."""
         container = container_of(Head(path))
         if container in ("text", "jsonl"):
-            check_length(path, self._max_rows)
-        if container == "text":
-            return self._text_rows(path)
+            check_length(path, self.max_rows)
         if container == "parquet":
-            rows = parquet.read_rows(path, self.types, self._max_rows)
+            rows = parquet.read_rows(path, self.types, self.max_rows)
         elif container == "workbook":
-            rows = workbook.read_rows(path, self._source)
+            rows = workbook.read_rows(path, self.source, self.is_header)
         else:
-            rows = self._json_rows(path, container)
+            rows = self._text_rows(path) if container == "text" else self._json_rows(path, container)
         return (row for row in rows if any(row[1]))
 
     def _json_rows(self, path: Path, container: str) -> Rows:
@@ -78,41 +73,39 @@ class Container:
                 raise TraceError(path, line, "found another value than an object; give one object per row")
             for key, value in item.items():
                 kinds = types.setdefault(key, set())
-                if type(value) not in kinds and _json_text(value) not in MISSING:
+                if type(value) not in kinds and str(value) not in MISSING:
                     kinds.add(type(value))
             if len(types) > MAX_COLUMNS:
                 raise TraceError(path, line, f"found more than {MAX_COLUMNS:,} keys; give all rows the same ones")
         self.types.update(enumerate(types.values()))
         yield 0, list(types)
         for line, item in self._objects(path, container):
-            yield line, [_json_text(item.get(key)) for key in types]
+            yield line, ["" if value is None else str(value) for value in map(item.get, types)]
 
     def _objects(self, path: Path, container: str) -> Iterator[tuple[int, Any]]:
-        encoding = self._source.options.encoding
         if container == "json":
-            return enumerate(read_json(path, encoding), 1)
-        lines = enumerate(delimited.lines_of(path, encoding), 1)
+            return enumerate(read_json(path, self.source.options.encoding), 1)
+        lines = enumerate(delimited.lines_of(path, self.source.options.encoding), 1)
         return ((line, parse_json(path, text, line)) for line, text in lines if delimited.has_content(text))
 
     def _text_rows(self, path: Path) -> Rows:
         """Return the rows without comments and titles."""
-        self.is_text = True
-        lines = delimited.lines_of(path, self._source.options.encoding)
+        lines = delimited.lines_of(path, self.source.options.encoding)
         head: list[str] = []
         content: dict[int, str] = {}
         while len(content) < HEAD_LINES and (line := next(lines, None)) is not None:
             if delimited.has_content(line):
                 content[len(head)] = line
             head.append(line)
-        self.separator = delimited.choose_separator(list(content.values()), self._is_header)
+        self.separator = delimited.choose_separator(list(content.values()), self.is_header)
         cells = partial(delimited.split_line, separator=self.separator)
-        start = next((index for index, text in content.items() if self._is_header(cells(text))), None)
+        start = next((index for index, text in content.items() if self.is_header(cells(text))), None)
         if start is not None:  # a title may have unmatched quotes, so it is never split
             self.titles = [text for index, text in content.items() if index < start]
             head[:start] = [text if delimited.is_comment(text) else "" for text in head[:start]]
         elif first := min(content, default=0):  # NumPy writes the header as a comment
             comment = head[first - 1].lstrip("# ")
-            if len(cells(comment)) == len(cells(head[first])) and self._is_header(cells(comment)):
+            if len(cells(comment)) == len(cells(head[first])) and self.is_header(cells(comment)):
                 head[first - 1] = comment
         has_numbered_rows = any(text[:1].isdigit() for text in content.values())
         rows = delimited.split(path, self._uncommented(path, chain(head, lines), has_numbered_rows), self.separator)
@@ -132,19 +125,15 @@ class Container:
                     self.comments[number], line = text, ""
                     if is_row:
                         hint = "put a blank after the # of a comment, or quotes around a name"
-                        self._source.guess("rows that begin with # are skipped", hint)
+                        self.source.guess("rows that begin with # are skipped", hint)
             elif '"' in line and line.count('"') % 2:
                 is_in_cell = not is_in_cell
             yield line
 
 
-def _json_text(value: object) -> str:
-    return "" if value is None else str(value).replace("\0", "")
-
-
 def _join_dates(rows: Rows) -> Rows:
     """Join each date with the time of day after it, unless the header has a heading for each."""
-    width = None
+    width = 0
     for line, cells in rows:
         joined: list[str] = []
         for cell in cells:
@@ -152,8 +141,7 @@ def _join_dates(rows: Rows) -> Rows:
                 joined[-1] += f" {cell}"
             else:
                 joined.append(cell)
-        if width is None:
-            width = len(joined)
+        width = width or len(joined)
         yield line, joined
 
 
@@ -172,8 +160,9 @@ def _stored_head_rows(head: Head) -> list[list[str]]:
     if container_of(head).startswith("json"):
         return [_first_keys(head.text)]
     with suppress(TraceError):  # the reader reports it
-        rows = Container(Source(head.path, (), Options()), lambda cells: False).rows(head.path)
-        return [delimited.trimmed(cells) for _, cells in islice(rows, HEAD_LINES)]
+        if container_of(head) == "parquet":
+            return [list(next(parquet.read_rows(head.path, {}, MAX_SAMPLES))[1])]
+        return list(chain.from_iterable(workbook.heads(head.path).values()))
     return []
 
 

@@ -2,6 +2,7 @@
 
 import json
 import math
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
@@ -15,8 +16,8 @@ from roamcast.mobility.io.link_rows import LinkRows
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
-from roamcast.mobility.io.tables.table import Kind, Table, in_base_unit, read_table
-from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.tables.table import Kind, Table, read_table
+from roamcast.mobility.io.tables.times import read_moments
 from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.link_table import LinkTable
@@ -78,131 +79,119 @@ class _Measurement(NamedTuple):
     value: float
 
 
-class _Reader:
-    """Reads one table. All methods raise TraceError."""
+def _read(source: Source) -> Movement:
+    table = read_table(source.path, source, _KIND)
+    is_log = "time" in table.columns and len(set(table.columns["time"].cells)) > 1
+    if is_log and table.columns.keys() & _VALUES == {"signal"} and not source.options.max_gap:
+        found = "found signals over time, as in a log of received frames, in which no row ends a link"
+        raise table.error(f"{found}; {_END_HINT}")
+    measurements = sorted(_measurements(table))
+    channels = {one.channel for one in measurements if one.channel}
+    if (surveyed := _k7_channels(table)) is not None:
+        channels.update(surveyed)
+        source.assume("first round of the survey applied from the start")
+        _apply_first_round(measurements)
+    elif len({(one.link, one.channel) for one in measurements}) == len({one.link for one in measurements}):
+        channels.clear()  # this is no survey of channels: each link has its own, as in a mesh with several radios
+    links = LinkRows(source)
+    by_channel: dict[tuple[str, str, bool], dict[str, float]] = {}  # the latest values of each link and column
+    for time, line, link, channel, is_ratio, value in measurements:
+        # A survey lists only what has arrived. No path loss stands for that, so their mean is of the others.
+        values = by_channel.setdefault((*link, is_ratio), dict.fromkeys(channels if is_ratio else (), 0.0))
+        values.update(dict.fromkeys([channel] if channel else channels or [""], value))
+        mean = math.fsum(values.values()) / len(values)
+        links.add(line, time, *link, *((mean, math.nan) if is_ratio else (math.nan, mean)))
+    moments = {(one.time, one.link, one.channel, one.is_ratio) for one in measurements}
+    source.count("rows replaced by a later one for the same link and time", len(measurements) - len(moments))
+    if not len(links):
+        raise TraceError(source.path, None, "found no link; expected rows with two hosts and a link quality")
+    if len(channels) > 1:
+        source.assume(f"{len(channels)} channels averaged, with a ratio of 0 where a link has no row")
+    if max_gap := source.options.max_gap:
+        for one in _before_gaps(measurements, max_gap):
+            links.add(one.line, round(one.time + max_gap, 6), *one.link, 0.0)
+            source.count(f"links ended after {max_gap:g} s without a row")
+    elif surveyed is None:
+        _warn_about_silent_links(source, measurements)
+    return links.movement()
 
-    def __init__(self, source: Source) -> None:
-        self._source = source
-        self._path = source.path
-        self._table = table = read_table(source.path, source, _KIND)
-        is_log = "time" in table.columns and len(set(table.columns["time"].cells)) > 1
-        if is_log and table.columns.keys() & _VALUES == {"signal"} and not source.options.max_gap:
-            found = "found signals over time, as in a log of received frames, in which no row ends a link"
-            raise table.error(f"{found}; {_END_HINT}")
 
-    def read(self) -> Movement:
-        measurements = sorted(self._measurements())
-        channels = {one.channel for one in measurements if one.channel}
-        if (surveyed := _k7_channels(self._table)) is not None:
-            channels.update(surveyed)
-            self._apply_first_round(measurements)
-        elif len({(one.link, one.channel) for one in measurements}) == len({one.link for one in measurements}):
-            channels.clear()  # this is no survey of channels: each link has its own, as in a mesh with several radios
-        links = LinkRows(self._source)
-        by_channel: dict[tuple[str, str, bool], dict[str, float]] = {}  # the latest values of each link and column
-        for time, line, link, channel, is_ratio, value in measurements:
-            # A survey lists only what has arrived. No path loss stands for that, so their mean is of the others.
-            values = by_channel.setdefault((*link, is_ratio), dict.fromkeys(channels if is_ratio else (), 0.0))
-            values.update(dict.fromkeys([channel] if channel else channels or [""], value))
-            mean = math.fsum(values.values()) / len(values)
-            links.add(line, time, *link, *((mean, math.nan) if is_ratio else (math.nan, mean)))
-        moments = {(one.time, one.link, one.channel, one.is_ratio) for one in measurements}
-        self._source.count("rows replaced by a later one for the same link and time", len(measurements) - len(moments))
-        if not len(links):
-            raise TraceError(self._path, None, "found no link; expected rows with two hosts and a link quality")
-        if len(channels) > 1:
-            self._source.assume(f"{len(channels)} channels averaged, with a ratio of 0 where a link has no row")
-        if max_gap := self._source.options.max_gap:
-            self._end_silent_links(links, measurements, max_gap)
-        elif surveyed is None:
-            self._warn_about_silent_links(measurements)
-        return links.movement()
+def _measurements(table: Table) -> Iterator[_Measurement]:
+    columns = table.columns
+    links = list(zip(map(sys.intern, columns["sender"].cells), map(sys.intern, columns["receiver"].cells)))
+    channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
+    times = np.zeros(len(links))
+    if "time" in columns:
+        times = columns["time"].require(read_moments(table, "time", links).seconds)
+    values = np.full(len(links), math.nan)
+    are_ratios = np.zeros(len(links), dtype=bool)
+    for role in filter(columns.__contains__, _VALUES):
+        is_open = np.isnan(values)
+        values[is_open] = _values(table, role, is_open)[is_open]
+        are_ratios[is_open] = role in ("ratio", "loss")
+    for one in map(_Measurement, times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist()):
+        if MISSING.isdisjoint(one.link) and not math.isnan(one.value):
+            yield one
+        else:  # k7 has such rows for averages
+            table.source.count("rows without a link or a value skipped")
 
-    def _measurements(self) -> Iterator[_Measurement]:
-        table = self._table
-        columns = table.columns
-        cells = {*columns["sender"].cells, *columns["receiver"].cells}
-        names = {cell: "" if cell in MISSING else cell for cell in cells}
-        links = [(names[a], names[b]) for a, b in zip(columns["sender"].cells, columns["receiver"].cells)]
-        channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
-        times = np.zeros(len(links))
-        if "time" in columns:
-            times = columns["time"].require(TimeReader(lambda: [table]).moments(table, "time", links).seconds)
-        values = np.full(len(links), math.nan)
-        are_ratios = np.zeros(len(links), dtype=bool)
-        for role in filter(columns.__contains__, _VALUES):
-            is_open = np.isnan(values)
-            values[is_open] = self._values(role, is_open)[is_open]
-            are_ratios[is_open] = role in ("ratio", "loss")
-        for one in map(
-            _Measurement, times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist()
-        ):
-            if all(one.link) and not math.isnan(one.value):
-                yield one
-            else:  # k7 has such rows for averages
-                self._source.count("rows without a link or a value skipped")
 
-    def _apply_first_round(self, measurements: list[_Measurement]) -> None:
-        """Move the rows before the first repeated one to the start, as the 6TiSCH simulator does with k7 files.
+def _values(table: Table, role: str, is_used: np.ndarray) -> np.ndarray:
+    """Return a column as delivery ratios, or as path losses in dB. Only the rows in use are checked."""
+    column = table.columns[role]
+    values = column.scaled(table.numbers(column.without("%")), 1.0)
+    if role == "path_loss":
+        return values
+    if role == "signal":
+        if not np.isnan(values[is_used]).all():
+            table.source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
+        column.refuse(is_used & (values > ASSUMED_POWER), "expected a signal in dBm, such as -70")
+        return ASSUMED_POWER - values
+    shares = np.where(column.where(lambda cell: column.unit == "%" or cell.endswith("%")), values / 100, values)
+    limits = f"0 to 1, or 0 to 100 with % in the cell or in the heading, as in {quote(f'{column.heading} (%)')}"
+    column.refuse(is_used & ((shares < 0) | (shares > 1)), f"expected {limits}")
+    return shares if role == "ratio" else 1 - shares
 
-        A survey visits one sender and channel at a time, so a link's first row says nothing about its beginning.
-        """
-        self._source.assume("first round of the survey applied from the start")
-        measured = set()
-        for index, one in enumerate(measurements):
-            if (one.link, one.channel) in measured:
-                return
-            measured.add((one.link, one.channel))
-            measurements[index] = one._replace(time=measurements[0].time)
 
-    def _end_silent_links(self, links: LinkRows, measurements: Sequence[_Measurement], max_gap: float) -> None:
-        """End each link `max_gap` seconds after a row, unless another row has come by then."""
-        next_times: dict[tuple[str, str], float] = {}
-        for one in reversed(measurements):
-            end = round(one.time + max_gap, 6)
-            if next_times.get(one.link, math.inf) > end:
-                links.add(one.line, end, *one.link, 0.0)
-                self._source.count(f"links ended after {max_gap:g} s without a row")
-            next_times[one.link] = one.time
+def _apply_first_round(measurements: list[_Measurement]) -> None:
+    """Move the rows before the first repeated one to the start, as the 6TiSCH simulator does with k7 files.
 
-    def _warn_about_silent_links(self, measurements: Sequence[_Measurement]) -> None:
-        """Warn if a periodic log stops listing links. Unlike a list of changes, such a log repeats values."""
-        by_link: dict[tuple[tuple[str, str], str], list[_Measurement]] = {}
-        for one in measurements:
-            by_link.setdefault((one.link, one.channel), []).append(one)
-        if all(a.value != b.value for own in by_link.values() for a, b in pairwise(own)):
+    A survey visits one sender and channel at a time, so a link's first row says nothing about its beginning.
+    """
+    measured = set()
+    for index, one in enumerate(measurements):
+        if (one.link, one.channel) in measured:
             return
-        silent: dict[tuple[str, str], int] = {}  # the last line of each link
-        for own in by_link.values():
-            pause = max((b.time - a.time for a, b in pairwise(own)), default=0.0)
-            if len(own) > 2 and own[-1].value and 0 < SILENCE_FACTOR * pause < measurements[-1].time - own[-1].time:
-                silent[own[-1].link] = own[-1].line
-        if silent:
-            (sender, receiver), line = next(iter(silent.items()))
-            example = f"such as {sender} to {receiver} after line {line}"
-            message = f"links whose rows stop early keep their last quality ({len(silent):,}, {example})"
-            self._source.warn("silent-links", message, _END_HINT)
+        measured.add((one.link, one.channel))
+        measurements[index] = one._replace(time=measurements[0].time)
 
-    def _values(self, role: str, is_used: np.ndarray) -> np.ndarray:
-        """Return a column as delivery ratios, or as path losses in dB. Only the rows in use are checked."""
-        column = self._table.columns[role]
-        values = in_base_unit(column, self._table.numbers(column.without("%")), 1.0)
-        if role == "path_loss":
-            return values
-        if role == "signal":
-            if not np.isnan(values[is_used]).all():
-                self._source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
-            for row in np.flatnonzero(is_used & (values > ASSUMED_POWER)).tolist():
-                raise column.error_in(row, "expected a signal in dBm, such as -70")
-            return ASSUMED_POWER - values
-        in_percent = np.array([column.unit == "%" or cell.endswith("%") for cell in column.cells], dtype=bool)
-        shares = np.where(in_percent, values / 100, values)
-        for row in np.flatnonzero(is_used & ((shares < 0) | (shares > 1))).tolist():
-            found = f"found a {'delivery' if role == 'ratio' else role} ratio of {column.cells[row][:40]}"
-            in_heading = f"0 to 1, or percentages under the heading {quote(f'{column.heading} (%)')}"
-            limits = "0 to 100 %" if in_percent[row] else in_heading
-            raise TraceError(self._path, column.lines[row], f"{found}; expected {limits}")
-        return shares if role == "ratio" else 1 - shares
+
+def _before_gaps(measurements: Sequence[_Measurement], max_gap: float) -> Iterator[_Measurement]:
+    """Yield the rows that no other one of their link follows within `max_gap` seconds."""
+    next_times: dict[tuple[str, str], float] = {}
+    for one in reversed(measurements):
+        if next_times.get(one.link, math.inf) > round(one.time + max_gap, 6):
+            yield one
+        next_times[one.link] = one.time
+
+
+def _warn_about_silent_links(source: Source, measurements: Sequence[_Measurement]) -> None:
+    """Warn if a periodic log stops listing links. Unlike a list of changes, such a log repeats values."""
+    by_link: dict[tuple[tuple[str, str], str], list[_Measurement]] = {}
+    for one in measurements:
+        by_link.setdefault((one.link, one.channel), []).append(one)
+    if all(a.value != b.value for own in by_link.values() for a, b in pairwise(own)):
+        return
+    silent: dict[tuple[str, str], int] = {}  # the last line of each link
+    for own in by_link.values():
+        pause = max((b.time - a.time for a, b in pairwise(own)), default=0.0)
+        if len(own) > 2 and own[-1].value and 0 < SILENCE_FACTOR * pause < measurements[-1].time - own[-1].time:
+            silent[own[-1].link] = own[-1].line
+    if silent:
+        (sender, receiver), line = next(iter(silent.items()))
+        example = f"such as {sender} to {receiver} after line {line}"
+        message = f"links whose rows stop early keep their last quality ({len(silent):,}, {example})"
+        source.warn("silent-links", message, _END_HINT)
 
 
 def write(table: LinkTable, names: Sequence[str] | Mapping[int, str], path: Path) -> None:
@@ -221,7 +210,7 @@ FORMAT = Format(
     endings=(".k7", ".links.csv"),
     recognize=lambda head: Match.SURE if _KIND.has_header(head) else Match.NO,
     is_header=_KIND.is_header,
-    read=lambda source: _Reader(source).read(),
+    read=_read,
     capabilities=Capabilities(motion="contacts"),
     options=(*TABLE_OPTIONS, "max_gap"),
     folder=True,

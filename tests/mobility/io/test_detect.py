@@ -40,7 +40,7 @@ BEGINNINGS = {
     "one, heights only in the header": ("The ONE", "0 900 0 1000 0 1000 0 0\n0.0 0 43.0 781.4\n0.0 1 920.1 740.7\n"),
     "imn": ("CORE", "node n1 {\n    type router\n    iconcoords {100.0 200.0}\n}\n"),
     "fcd": ("SUMO's floating car", '<?xml version="1.0"?>\n<!-- long -->\n<fcd-export>\n<timestep time="0.00">\n'),
-    "fcd, csv": ("SUMO's floating car", "timestep_time;vehicle_id;vehicle_x\n0.0;a;3.5\n"),
+    "fcd, csv": ("SUMO's floating car", "timestep_time;vehicle_id;vehicle_x;vehicle_y\n0.0;a;3.5;7\n"),
     "eel": ("EMANE", "0.0  nem:1 location gps 50.7,7.1,2.0\n"),
     "ns-3": ("ns-3", "now=+0ns node=0 pos=5.000:8.000:0.000 vel=-0.600:-0.800:0.000\n"),
     "glomosim": ("GloMoSim", "0 502.9S (48.4, 235.5, 0.0)\n0 531.4S (48.4, 235.5, 0.0)\n"),

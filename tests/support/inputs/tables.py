@@ -44,6 +44,13 @@ def _write_parts(path, frame, ending):
         getattr(part, f"to_{ending}")(path / f"part-0000{k}.{ending}", index=False)
 
 
+def _write_partitions(path, frame):
+    """Write a subfolder for each value of a column, as Spark's partitionBy does: that of the hosts, or else of the day."""
+    column = next((name for name in ("node", "host") if name in frame), "day")
+    frame = frame if column in frame else frame.assign(day=range(len(frame)))
+    frame.to_parquet(path, index=False, partition_cols=[column])
+
+
 def _json_lines(frame):
     return "".join(f"{json.dumps(row)}\n" for row in frame.to_dict("records"))
 
@@ -59,6 +66,7 @@ WRITERS = {
     "x.xlsx": lambda path, frame: write_workbook(path, [["A title"], [], list(frame), *frame.to_numpy().tolist()]),
     "csv-parts": lambda path, frame: _write_parts(path, frame, "csv"),
     "parquet-parts": lambda path, frame: _write_parts(path, frame, "parquet"),
+    "partitions": _write_partitions,
 }
 
 

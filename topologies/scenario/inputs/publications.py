@@ -16,6 +16,7 @@ import json
 import math
 import os
 import re
+from array import array
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
@@ -29,10 +30,10 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.io.base import Head, Source
 from roamcast.mobility.io.jsonfile import read_json
 from roamcast.mobility.io.tables import delimited, headings
-from roamcast.mobility.io.tables.column import Cells, Column, is_numeric
+from roamcast.mobility.io.tables.column import MISSING, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import Container, check_length, container_of
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table
-from roamcast.mobility.io.tables.times import TimeReader, Times, takes_dates
+from roamcast.mobility.io.tables.times import Times, read_moments, takes_dates
 from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.scenario.errors import InputError, show
 from roamcast.topologies.scenario.hosts import Naming
@@ -162,7 +163,7 @@ def _read_json_lines(source: Source, naming: Naming) -> tuple[Times, list[Public
     if container_of(Head(source.path)) == "json":
         texts = map(json.dumps, read_json(source.path, source.options.encoding))
     rows = {line: _parse_json_row(line, text) for line, text in enumerate(texts, 1) if text.strip()}
-    lines = list(rows)
+    lines = array("I", rows)
     column = Column(source.path, "time", None, Cells(str(row.time).replace("\0", "") for row in rows.values()), lines)
     hosts = [naming.host_in_line(str(row.host), line) for line, row in rows.items()]
     times = _read_times(Table(source.path, source, Container(source, KIND.is_header), {"time": column}, lines), hosts)
@@ -229,10 +230,9 @@ def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) ->
 
 
 def _read_times(table: Table, hosts: Sequence[int]) -> Times:
-    times = TimeReader(lambda: [table]).moments(table, "time", hosts)
+    times = read_moments(table, "time", hosts)
     column = table.columns["time"]
-    if (column.require(times.seconds) < 0).any():
-        raise column.error_in(int(times.seconds.argmin()), "expected a time of 0 or more")
+    column.refuse(column.require(times.seconds) < 0, "expected a time of 0 or more")
     return times
 
 
@@ -276,7 +276,7 @@ def has_leading_zeros(column: Column) -> bool:
 
 
 def _infer_type(name: str, column: Column) -> str:
-    if not column.given or column.types == {str} or has_leading_zeros(column):
+    if not column.shapes or column.types == {str} or has_leading_zeros(column):
         return "text"
     if str in column.types:
         raise InputError(
@@ -295,7 +295,7 @@ def _infer_type(name: str, column: Column) -> str:
 def _parse_column(table: Table, column: Column, name: str, kind: str) -> Sequence[Value | None]:
     if kind == "text":
         return [cell or None for cell in column.cells]
-    table.source.count("cells such as NA read as empty", sum(map(bool, column.cells)) - len(column.given))
+    table.source.count("cells such as NA read as empty", column.where(lambda cell: cell and cell in MISSING).sum())
     if kind == "number":
         return [_parse_number(column, row, name, text) for row, text in enumerate(table.plain_numbers(column))]
     for cell in column.given:

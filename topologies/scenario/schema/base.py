@@ -7,7 +7,6 @@ from typing import Annotated, Any
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
 from roamcast.mobility.io.tables import dates
-from roamcast.mobility.io.tables.column import Cells
 
 
 class Section(BaseModel):
@@ -27,7 +26,7 @@ def _tuple(value: Any) -> Any:
 def _unix_time(value: object) -> object:
     """Convert a date, from TOML or as text, to s since 1970. Without a zone, it is UTC."""
     if isinstance(value, date | str) and not dates.NUMERIC_DATE.match(str(value)):
-        seconds = float(dates.unix_times(Cells([str(value)]))[0])
+        seconds = dates.unix_time(str(value))
         return value if math.isnan(seconds) else seconds
     return value
 

@@ -96,8 +96,9 @@ def test_an_omnet_host_exists_until_it_is_destroyed(tmp_path):
     [
         (fcd('<vehicle id="a"/>'), ":2: found <vehicle> without x"),
         (CSV + "1;a;200;0\n0;b;200;0\n", ":3: found time 0 after 1"),
-        (CSV + "0;a;200\n1;a;200;0\n", ":2: found 3 columns instead of 4"),
-        (CSV.strip() + ";vehicle_x\n0;a;500;5;9\n", ":1: found two columns with the same name"),
+        (CSV + "0;a;200\n1;a;200;0\n", ":2: found 3 columns; expected 4"),
+        (CSV.strip() + ";vehicle_x\n0;a;500;5;9\n", ':1: found a second column "vehicle_x"'),
+        (CSV + "0;a;200;0\n0;b;;5\n", ':3: found "" in the column "vehicle_x"'),
         ('<scenario><snapshot id="0"><node id="1" x="9" y="9"/></snapshot></scenario>', "<node> without <location>"),
         ("a\t2026-11-27 00:00:00\t7.1\t50.7\t70\t0.0\n", "could be degrees"),
     ],
@@ -136,6 +137,18 @@ def test_parquet_is_read_like_csv(tmp_path):
     rows = [(time, name, x + 10.0 * time, 400.0) for time in range(5) for name, x in (("bus", 300), ("van", 500))]
     movement = mobility.read(write_table(tmp_path, "x.parquet", "timestep_time,vehicle_id,vehicle_x,vehicle_y", *rows))
     assert (movement.names, movement.duration, x_at(movement, 4, host=1)) == (["bus", "van"], 4, [540])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        CSV + "0,00;bus;300,50;400,25\n0,50;;;\n1,00;bus;1.310,50;400,25",
+        'A run\nTimestep Time,Vehicle Id,Vehicle X,Vehicle Y\ns,-,m,m\n0,bus,300.5,400.25\n1,bus,"1,310.5",400.25',
+    ],
+)
+def test_a_table_is_read_as_a_spreadsheet_saves_it(tmp_path, text):
+    rows = rows_by_host(read(tmp_path, text))["bus"]
+    assert (rows[0], rows[-1]) == ([0, 300.5, 400.25], [1, 1310.5, 400.25])
 
 
 @pytest.mark.parametrize("times", [("00:00:00", "00:00:02"), ("23:59:59.50", "1:00:00:01.50")])

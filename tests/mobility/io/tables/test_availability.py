@@ -161,12 +161,13 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
         ("0 1 up\nsoon 1 down", ':2: found "soon" in the column "time"; expected a number'),
         ("node,down,up\nann,10,5,20,5", ":2: found 5 columns; expected 3"),
         ("node,up,down\nann,07:00,20:00", ':2: .* "h" for hours and minutes, or "min" for minutes and seconds'),
-        ("node,down,up\nann,10,20\nann,50,40", ":3: found a period that ends before it starts"),
-        ("node,down,up\nann,10,20\nann,50,0", ":3: found a period that ends before it starts"),
+        ("node,down,up\nann,10,20\nann,50,40", ":3: .* the period ends before it starts"),
+        ("node,down,up\nann,10,20\nann,50,0", ":3: .* the period ends before it starts"),
         ("node,down,duration\nann,1709280060000,30", ':2: .* time_unit = "ms", .* or the heading duration_s'),
         ("0 1 up\n5 1", ":2: found 2 columns; expected 3"),
         ("0 1 1\n5 1 0", ':1: found no columns for a host and its times; .*columns = "time,node,state"'),
         ("host,down,up\nann,,", ':2: found ""'),
+        ("host,down,up\nann,1,2\n,3,4", ":3: .* expected a host"),
         ("", "found no row"),
     ],
 )
@@ -182,7 +183,7 @@ def test_a_trace_knows_its_span_and_the_first_line_of_each_host(tmp_path):
     assert list(trace.lines.items()) == [("bob", 2), ("ann", 3), ("Ann", 6)]
     assert [session[:2] for session in trace.sessions["ann"]] == [(-inf, 20), (70, inf)]
     assert [session[:2] for session in trace.sessions["bob"]] == [(-inf, 40), (95, 99)]
-    assert trace.notes == ["'ann' and 'Ann' count as two hosts"]
+    assert [warning.message for warning in trace.warnings] == ["'ann' and 'Ann' count as two hosts"]
 
 
 @pytest.mark.parametrize("text", ["end,start,node,state\n20,10,7,up\n30,20,7,down", "time,node,up\n10,7,1\n20,7,0"])

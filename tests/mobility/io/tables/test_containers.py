@@ -14,12 +14,27 @@ from tests.support.inputs.traces import codes, refusal, times_by_host
 ROWS = [["node", "time", "x", "y"], [7, 0, 1, 2], [7, 2.5, 3, 4]]
 
 
-def test_the_first_sheet_with_rows_is_read_and_a_further_one_is_a_warning(tmp_path):
-    write_workbook(tmp_path / "one", [], ROWS, [])
-    write_workbook(tmp_path / "two", ROWS, [["notes"]])
-    one, two = (mobility.read(tmp_path / name) for name in ("one", "two"))
-    assert times_by_host(one) == times_by_host(two) == {"7": [0, 2.5]}
-    assert (codes(one), codes(two)) == ([], ["guessed-reading"])
+def test_the_sheet_with_the_table_is_read_wherever_it_is(tmp_path):
+    write_workbook(tmp_path / "x", [], [["A cover"], ["made in", 2026]], ROWS, [["notes"]])
+    movement = mobility.read(tmp_path / "x")
+    assert (times_by_host(movement), codes(movement)) == ({"7": [0, 2.5]}, [])
+
+
+def test_a_key_chooses_among_several_sheets_with_tables(tmp_path):
+    write_workbook(tmp_path / "x", ROWS, [ROWS[0], [8, 0, 5, 6]])
+    first, second = (mobility.read(tmp_path / "x", sheet=sheet) for sheet in (None, "Sheet2"))
+    assert (first.names, [warning.hint for warning in first.warnings]) == (["7"], ['use sheet = "Sheet1" or "Sheet2"'])
+    assert (second.names, codes(second)) == (["8"], [])
+    with pytest.raises(TraceError, match='no sheet "Walk" with rows; use sheet = "Sheet1" or "Sheet2"'):
+        mobility.read(tmp_path / "x", sheet="Walk")
+
+
+@pytest.mark.parametrize("folders", [("day=1", "day=2"), (".", ".")])
+def test_sparks_parts_without_a_column_of_hosts_are_one_host(tmp_path, folders):
+    for part, folder in enumerate(folders):
+        (tmp_path / "walk" / folder).mkdir(parents=True, exist_ok=True)
+        (tmp_path / "walk" / folder / f"part-0000{part}.csv").write_text(f"time,x,y\n{9 * part},1,2")
+    assert times_by_host(mobility.read(tmp_path / "walk")) == {"walk": [0, 9]}
 
 
 def test_an_error_names_the_row_of_the_sheet(tmp_path):

@@ -138,7 +138,7 @@ def test_degrees_take_precedence_and_unused_columns_are_listed(tmp_path):
 @pytest.mark.parametrize(
     ("text", "options"),
     [
-        ("node,time,WKT\n7,0,POINT (11.575 48.137)\n7,9,POINT (11.5758 48.1376)", {}),
+        ("node,time,WKT\n7,0,POINT (11.575 48.137)\n7,9,POINT (11.5758 48.1376)", {"coordinates": "degrees"}),
         ('node,time,geom\n7,0,"SRID=4326;POINT(11.575 48.137)"\n7,9,SRID=4326;POINT Z (11.5758 48.1376 5)', {}),
         ("7;2026-05-01 08:00:00.25+02;POINT(48.137 11.575)\n7;2026-05-01 08:00:09.25+02;POINT(48.1376 11.5758)", {}),
         ("7|0|POINT(48.137 11.575)\n7|9|POINT(48.1376 11.5758)", {"columns": "node,time,latlon"}),
@@ -158,7 +158,8 @@ def test_points_are_meters_unless_they_look_like_degrees(tmp_path):
 
     assert read(tmp_path, track("10 20", "30.5 20")).positions(9).tolist() == [[30.5, 20]]
     assert read(tmp_path, track("10 20", "300.125 20")).positions(9).tolist() == [[300.125, 20]]
-    assert 'coordinates = "degrees"' in refusal(tmp_path, track("10 20", "30.125 20"))
+    for points in (("10 20", "30.125 20"), ("32.5811 0.3136", "32.5812 0.3137"), ("11.57 48.13", "11.58 48.13")):
+        assert 'coordinates = "degrees"' in refusal(tmp_path, track(*points))
     assert read(tmp_path, track("10 20", "30.125 20"), coordinates="meters").positions(9).tolist() == [[30.125, 20]]
     assert ':3: found "POINT(1)"' in refusal(tmp_path, track("10 20", "1"))
 

@@ -178,12 +178,9 @@ def test_a_contact_lasts_while_either_direction_delivers(tmp_path):
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (
-            "0,a,b,1\n1,a,b,85",
-            ':3: found a delivery ratio of 85; expected 0 to 1, or percentages under the heading "pdr',
-        ),
-        ("0,a,b,-0.1", ":2: found a delivery ratio of -0.1"),
-        ("0,a,b,101%", ":2: found a delivery ratio of 101%; expected 0 to 100 %"),
+        ("0,a,b,1\n1,a,b,85", ':3: found "85" in the column "pdr"; expected 0 to 1, or 0 to 100 with % in the cell'),
+        ("0,a,b,-0.1", ':2: found "-0.1"'),
+        ("0,a,b,101%", ':2: found "101%"'),
         ("0,a", ":2: found 2 columns; expected 4"),
         ("soon,a,b,1", ':2: found "soon"'),
         ("0,a,a,1", "found no link"),

@@ -14,7 +14,7 @@ from roamcast.mobility.io.base import HEAD_BYTES, Source
 from roamcast.mobility.io.tables import positions
 from roamcast.mobility.io.tables.column import BLOCK
 from roamcast.mobility.io.tables.table import read_table
-from roamcast.mobility.io.tables.times import TimeReader
+from roamcast.mobility.io.tables.times import read_moments
 from tests.support.examples import examples
 from tests.support.inputs.traces import codes, read, refusal, times_by_host
 
@@ -73,7 +73,7 @@ def test_every_dialect_gives_the_same_rows(
 
     table = read_table(path, Source(path, (path,), Options(encoding=encoding)), positions.KIND)
     hosts = table.columns["node"].cells
-    seconds = TimeReader(lambda: [table]).moments(table, "time", hosts).seconds
+    seconds = read_moments(table, "time", hosts).seconds
     zero = (START - datetime(1970, 1, 1)).total_seconds()
     found = zip(hosts, seconds - zero, table.numbers(table.columns["x"]))
     assert list(found) == [(host, at, x / 100) for host, at, x in rows]
@@ -177,7 +177,7 @@ def test_the_summary_lists_what_was_skipped(tmp_path):
     text = 'A walk\n\n,t,x,y,note\n0,0,0,0,\n,t,x,y,note\n1,9,1,1,"two\nlines"\n'
     assert read(tmp_path, text).assumptions == (
         "lines above the header skipped (1)",
-        'unused columns number 1, "note"',
+        'unused columns "no. 1", "note"',
         "repeated headers skipped (1)",
     )
 

@@ -5,14 +5,9 @@ import math
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.io.tables import dates
-from roamcast.mobility.io.tables.column import Cells
+from roamcast.mobility.io.tables.dates import unix_time
 from roamcast.mobility.io.values import iso
 from tests.support.inputs.traces import codes, read, refusal, times_by_host
-
-
-def unix_time(text, day_first):
-    return float(dates.unix_times(Cells([text]), day_first)[0])
 
 
 def track(times, heading="time"):
@@ -97,10 +92,12 @@ def test_a_heading_may_state_the_order_of_its_dates(tmp_path):
     assert read(tmp_path, track(["01/02/2026 10:00", "01/03/2026 10:00"], "time (mm/dd/yyyy)")).duration == 86400
 
 
-def test_the_files_of_a_folder_share_the_order_of_their_dates(tmp_path):
+def test_a_folder_needs_the_order_of_its_dates_if_one_file_has_two_readings(tmp_path):
     (tmp_path / "a.csv").write_text(track(["05/12/2026 23:59:00"]))
     (tmp_path / "b.csv").write_text(track(["05/13/2026 00:01:00"]))
-    assert times_by_host(mobility.read(tmp_path)) == {"a": [0], "b": [120]}
+    with pytest.raises(mobility.TraceError, match="a.csv:2: .* date_order"):
+        mobility.read(tmp_path)
+    assert times_by_host(mobility.read(tmp_path, date_order="month")) == {"a": [0], "b": [120]}
 
 
 def test_a_host_that_first_appears_after_midnight_is_on_the_next_day(tmp_path):
@@ -176,7 +173,7 @@ def test_another_notation_needs_its_key(tmp_path, times, format, duration):
 
 
 def test_an_invalid_notation_is_refused(tmp_path):
-    assert 'found the time_format "%Q"' in refusal(tmp_path, track(["a", "b"]), time_format="%Q")
+    assert "expected the time_format %Q" in refusal(tmp_path, track(["a", "b"]), time_format="%Q")
 
 
 @pytest.mark.parametrize(

@@ -83,7 +83,7 @@ def test_dates_are_aligned_with_those_of_the_trace_and_follow_its_start(tmp_path
     [
         (LINE, HEADER + "0,0,1,1\n0,1,3,1", 'links.csv:3: found "3", which is not a host; expected an id from 0 to 2'),
         ('hosts.names = ["ann", "bob"]', HEADER + "0,ann,bop,1", ':2: found "bop", which is not a host; did you mean'),
-        ("", HEADER + "0,a,b,1.2", "links.csv:2: found a delivery ratio of 1.2; expected 0 to 1"),
+        ("", HEADER + "0,a,b,1.2", 'links.csv:2: found "1.2" in the column "pdr"; expected 0 to 1'),
         (LINE, "time,a,b,c\n0,0,1,1", "links.csv:1: found no columns for sender, receiver and link quality"),
         ('radio.model = "unit_disk"', "src,dst,pathloss\n0,1,70", 'radio.model: found "unit_disk", which cannot'),
         ("radio.range = 99", HEADER + "0,a,b,1", "radio.range: found 99 with a link table, which has no positions"),
