@@ -49,7 +49,7 @@ def _parse(cell: str) -> datetime:
         return datetime.fromisoformat(cell)
     from dateutil import parser  # slow to import and to run
 
-    moment = parser.parse(cell, default=datetime.min, tzinfos=_zone)
+    moment: datetime = parser.parse(cell, default=datetime.min, tzinfos=_zone)
     has_stray_numbers = not _CLOCK.search(cell) and len(re.findall(r"\d+", cell)) > 3
     if moment.year < 1000 or has_stray_numbers or not _DAY.search(cell):
         raise ValueError(cell)

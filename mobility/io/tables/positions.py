@@ -43,7 +43,7 @@ _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,
 _NO_FIX = ("none", "no fix", "0", "f", "false", "no", "invalid")
 _MIN_EXTENT = 0.5  # m; a smaller trace with many decimals may have degrees
 _SPARK_PART = re.compile(r"part-\d{5}")
-_HEMISPHERES = {"lon": "EW", "lat": "NS"}  # positive, negative
+_HEMISPHERES = {"lon": ("E", "W"), "lat": ("N", "S")}  # positive, negative
 _ROME_TAXIS = re.compile(r"\d+;\d{4}-\d\d-\d\d [\d:.]+[-+]\d\d;POINT\(")  # CRAWDAD roma/taxi
 
 

@@ -175,7 +175,7 @@ def _find_headings(table: Table, head: Sequence[Row], kind: Kind) -> list[str]:
         headings = [heading.strip() for heading in option.split(",")]
     else:
         values = next((cells for cells in rows if any(map(is_value, cells))), [])
-        headings = next(filter(kind.is_header, rows), None) or kind.infer(values)
+        headings = next((cells for cells in rows if kind.is_header(cells)), []) or kind.infer(values)
     if not headings and not rows:
         raise FormatMismatch(table.path, None, f"found no row; expected a table with columns {kind.missing}")
     if not kind.assign(headings):
