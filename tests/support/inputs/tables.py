@@ -45,7 +45,7 @@ def _write_parts(path, frame, ending):
 
 
 def _write_partitions(path, frame):
-    """Write a subfolder for each value of a column, as Spark's partitionBy does: that of the hosts, or else of the day."""
+    """Write a subfolder for each value of a column, as Spark does: that of the hosts, or else a new one."""
     column = next((name for name in ("node", "host") if name in frame), "day")
     frame = frame if column in frame else frame.assign(day=range(len(frame)))
     frame.to_parquet(path, index=False, partition_cols=[column])
