@@ -1,6 +1,5 @@
 """What a sweep notes in a run's commit marker, so that the run can be simulated again when its records are gone."""
 
-import copy
 import os
 import tomllib
 from collections.abc import Callable
@@ -15,7 +14,7 @@ from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.io.warehouse import SWEEP
 from roamcast.experiments.studies import inputs
 from roamcast.experiments.studies.engine import Params
-from roamcast.migrations.runs import upgrade_scenario_file
+from roamcast.migrations.runs import RunUpgrade
 from roamcast.topologies.scenario.file_names import FileNames, path_values
 from roamcast.topologies.scenario.keys import Tables
 
@@ -59,14 +58,13 @@ def _find_input(run: RunSummary, places: list[str], digest: str) -> str:
 
 def _earlier_tables(run: RunSummary) -> Tables:
     """Return the scenario of a run whose sweep noted no recipe, and so not where its input files are."""
-    tables: Tables = copy.deepcopy(run.marker["scenario"])
+    tables: Tables = run.marker["scenario"]
     if "mobility" not in tables or any(path_values(tables)):
         raise AnalysisError(
             f"{run.study or run.name}: an earlier release made it, and did not note where the input files of "
             f"{run.run_id} are; repeat `roamcast sweep` with another `out=`"
         )
-    upgrade_scenario_file(tables, Path())
-    return tables | {"generated": True}
+    return RunUpgrade(0).scenario(tables) | {"generated": True}
 
 
 def _build(tables: Tables, names: FileNames) -> topologies.Scenario:

@@ -69,11 +69,12 @@ def test_a_current_run_needs_no_upgrade():
     assert runs.RunUpgrade().outdated_line is None
 
 
-def test_a_scenario_may_have_an_old_key_but_not_both(tmp_path):
-    file = tmp_path / "old.toml"
+@pytest.mark.parametrize("marker", ["manifest.json", "run.json"])
+def test_only_the_scenario_of_an_earlier_run_may_have_old_keys(tmp_path, marker):
+    file = tmp_path / "scenario.toml"
     file.write_text('base = "chain-5"\nrun.capture_most = 2048\nnode.replay_window = 7\n')
-    scenario = topologies.load(file)
-    assert (scenario.run.capture_limit, scenario.node.backfill_window) == (2048, 7)
-    file.write_text(file.read_text() + "node.backfill_window = 9\n")
     with pytest.raises(ScenarioError, match="replay_window"):
         topologies.load(file)
+    (tmp_path / marker).write_text('{"roamcast": "0.3.0"}')
+    scenario = topologies.load(file)
+    assert (scenario.run.capture_limit, scenario.node.backfill_window) == (2048, 7)

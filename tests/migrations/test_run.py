@@ -173,14 +173,13 @@ def test_the_server_lists_the_run_and_draws_its_map(sample):
     assert follow_run(sample.path).data()["hosts"][6]["parent"] >= 0  # the broker of the roaming client
 
 
-def test_the_stored_scenario_runs_again_and_configures_a_node(sample, tmp_path):
+def test_the_stored_scenario_runs_again_and_configures_a_node(sample):
     file = sample.path / "scenario.toml"
     node = tomllib.loads(file.read_text())["node"]
     scenario = topologies.load(file)
     assert not runner.warnings(scenario)
     assert scenario.node.strategy == node["strategy"]
     assert scenario.node.backfill_window == node.get("replay_window", scenario.node.backfill_window)
-    assert topologies.load(shutil.copy(file, tmp_path / "copy.toml")).node == scenario.node
     assert settings.read(file).config.reconcile == "informed"
 
 

@@ -3,7 +3,6 @@
 The run's files stay as they are. Its other inputs were written by Roamcast, and never needed a guess.
 """
 
-import json
 import re
 from contextlib import suppress
 from itertools import chain
@@ -12,7 +11,6 @@ from pathlib import Path
 import numpy as np
 from pydantic import ValidationError
 
-from roamcast.migrations.runs import RunUpgrade
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import TABLE_OPTIONS
@@ -32,13 +30,8 @@ _NOTATIONS = {  # clocks that need time_format now
 
 
 def add_guessed_keys(tables: Tables, path: Path) -> None:
-    """Complete the tables of a scenario file in place, if it is that of such a run."""
-    with suppress(OSError, ValueError, AttributeError):  # any other scenario
-        if path.name != "scenario.toml":
-            return
-        manifest = json.loads(path.with_name("manifest.json").read_bytes())
-        if RunUpgrade.of(manifest, path.parent).version >= FIRST_WITHOUT_GUESSES:
-            return
+    """Complete the tables of such a run's scenario file in place."""
+    with suppress(AttributeError):  # the schema reports a value in the place of a table
         workload = tables.get("workload", {})
         if isinstance(log := workload.get("log"), str):
             if keys := _completed(workload.get("log_options", {}), path.parent / log, publications.KIND):

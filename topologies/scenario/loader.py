@@ -200,8 +200,8 @@ def read(path: Path) -> Tables:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe or device could block
             raise ScenarioError([f"{path}: not a file; give a scenario file"])
         tables = toml_file.read(path)
-        upgrade_scenario_file(tables, path)
-        earlier_runs.add_guessed_keys(tables, path)
+        if upgrade_scenario_file(tables, path) < earlier_runs.FIRST_WITHOUT_GUESSES:
+            earlier_runs.add_guessed_keys(tables, path)
     except NewerFormatError as error:
         raise ScenarioError([str(error)]) from None
     except FileNotFoundError:

@@ -1,7 +1,6 @@
 """What each format of runs has renamed, as data. `runs.py` applies it.
 
-A table's key lists places, separated by spaces and under their new names. Its value maps old names to new ones. Never
-use an old name again in its place: a scenario file names no version, so it gets the renames of all.
+A table's key lists places, separated by spaces and under their new names. Its value maps old names to new ones.
 """
 
 from collections.abc import Mapping

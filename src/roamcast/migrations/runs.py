@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from copy import deepcopy
 from functools import cache
 from pathlib import Path
@@ -98,20 +97,24 @@ def released_schemas() -> list[Tables]:
     return schemas
 
 
-def upgrade_scenario_file(tables: Tables, path: Path) -> None:
-    """Update the tables of any scenario file in place, since users copy those of their runs.
+def upgrade_scenario_file(tables: Tables, path: Path) -> int:
+    """Update the tables of a run's scenario.toml in place, and return the run's format. Other files are current.
 
-    Raises NewerFormatError for the scenario.toml in a newer run.
+    Raises NewerFormatError for a newer run.
     """
-    manifest = None
-    if path.name == "scenario.toml":
-        with suppress(OSError, ValueError):
-            manifest = json.loads(path.with_name("manifest.json").read_bytes())
-    if isinstance(manifest, dict) and "roamcast" in manifest and RunUpgrade.of(manifest, path.parent).version == 0:
-        if implied_schema(tables):  # it lists all defaults, but the earlier releases did not say so
-            tables.setdefault("generated", True)
-    for renames in RENAMES.values():
-        _rename_settings(tables, renames)
+    if path.name != "scenario.toml":
+        return RUN.version
+    if path.with_name("run.json").exists():  # a device's copy, whose fleet does not name the format of runs
+        tables.update(RunUpgrade(0).scenario(tables))
+    try:
+        manifest = dict(json.loads(path.with_name("manifest.json").read_bytes()))
+    except (OSError, TypeError, ValueError):
+        return RUN.version
+    upgrade = RunUpgrade.of(manifest, path.parent)
+    if upgrade.version == 0 and "roamcast" in manifest and implied_schema(tables):
+        tables.setdefault("generated", True)  # it lists all defaults, but the earlier releases did not say so
+    tables.update(upgrade.scenario(tables))
+    return upgrade.version
 
 
 class _RecordStep(NamedTuple):
@@ -167,14 +170,12 @@ def _rename_definitions(schema: Tables, renames: Renames) -> None:
 
 
 def _rename_settings(scenario: Tables, renames: Renames) -> None:
-    """A file that has both the old key and the new one keeps both, so that its validation reports the old one."""
     for name, keys in _by_place(renames.settings).items():
         for table in _tables_named(scenario, name):
             for old, new in keys.items():
-                if old in table and new not in table:
-                    value = table.pop(old)
-                    if new is not None:
-                        table[new] = value
+                value = table.pop(old, None)
+                if value is not None and new is not None:
+                    table[new] = value
     for place, choices in _by_place(renames.choices).items():
         name, key = place.split(".")
         for table in _tables_named(scenario, name):
