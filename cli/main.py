@@ -27,7 +27,7 @@ GROUPS = {  # the sections of the help
     "Inspect and debug": ("explain", "capture", "journal", "exec"),
     "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt"),
     "Repeat the papers' evaluation": ("reproduce",),
-    "Set up and develop": ("doctor", "compile", "guest", "test", "completion"),
+    "Set up and develop": ("setup", "doctor", "compile", "guest", "test", "completion"),
 }
 
 

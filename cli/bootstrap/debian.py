@@ -1,4 +1,4 @@
-"""Installs Debian packages as root, or downloads and unpacks them into a folder as an ordinary user.
+"""Installs Debian packages, or downloads and unpacks them into a folder as an ordinary user.
 
 Where releases name a package differently, give alternatives as in a Depends field: "first | second".
 """
@@ -23,7 +23,18 @@ NO_NETWORK = (
     "Connection refused",
 )
 ENVIRONMENT = {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8", "LANGUAGE": "C"}
-TIMEOUTS = ["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30", "-o", "Acquire::https::Timeout=30"]
+APT = [
+    "apt-get",
+    "-q",
+    "-o",
+    "Acquire::Retries=1",
+    "-o",
+    "Acquire::http::Timeout=30",
+    "-o",
+    "Acquire::https::Timeout=30",
+]
+AWAIT_LOCK = ["-o", "DPkg::Lock::Timeout=600"]  # s; a fresh machine often updates itself
+JOURNAL = Path("/var/lib/dpkg/updates")  # has entries if an installation was interrupted, which apt then refuses
 
 
 def has_apt() -> bool:
@@ -39,12 +50,23 @@ def find_offered(package: str) -> str | None:
     return _first_offered(package, _offered_names([package], []))
 
 
+def not_installed(packages: list[str]) -> list[str]:
+    """Return those of the packages that are not completely installed."""
+    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package}\\n", *packages]
+    lines = subprocess.run(query, capture_output=True, text=True).stdout.splitlines()
+    return [package for package in packages if f"installed {package}" not in lines]
+
+
 def install(packages: list[str]) -> None:
-    """Install packages on the machine; needs root. Raises SetupError."""
-    Path("/usr/share/man/man1").mkdir(parents=True, exist_ok=True)  # slim images lack it, and Java's set-up fails
-    names = _resolve(packages, [])
-    _apt(["install", "-y", "--no-install-recommends", *names], names)
-    _apt(["clean"], names)
+    """Install packages on the machine, through sudo unless this is root. Raises SetupError."""
+    # sudo drops the environment.
+    root = [] if os.geteuid() == 0 else ["sudo", "env", *(f"{name}={value}" for name, value in ENVIRONMENT.items())]
+    _run([*root, "mkdir", "-p", "/usr/share/man/man1"], packages)  # slim images lack it, and Java's set-up fails
+    if any(JOURNAL.glob("[0-9]*")):
+        _run([*root, "dpkg", "--configure", "--pending"], packages)
+    names = _resolve(packages, [], root)
+    _run([*root, *APT, *AWAIT_LOCK, "install", "-y", "--no-install-recommends", *names], names)
+    _run([*root, *APT, "clean"], names)
 
 
 def fetch(packages: list[str], into: Path, architecture: str | None = None) -> None:
@@ -64,7 +86,7 @@ def fetch(packages: list[str], into: Path, architecture: str | None = None) -> N
         if os.geteuid() == 0:  # root's apt would drop its privileges and lose access to `into`
             private += ["-o", "APT::Sandbox::User=root"]
         names = _resolve(packages, private)
-        _apt([*private, "download", *names], names, cwd=scratch)
+        _run([*APT, *private, "download", *names], names, cwd=scratch)
         for archive in sorted(Path(scratch).glob("*.deb")):
             unpacked = subprocess.run(["dpkg-deb", "-x", archive, into], capture_output=True, text=True)
             if unpacked.returncode:
@@ -72,9 +94,9 @@ def fetch(packages: list[str], into: Path, architecture: str | None = None) -> N
     _relocate_links(into)
 
 
-def _resolve(packages: list[str], options: Sequence[str]) -> list[str]:
+def _resolve(packages: list[str], options: Sequence[str], root: Sequence[str] = ()) -> list[str]:
     """Update apt's package lists, and return each package's name in this release. Raises SetupError."""
-    _apt([*options, "update", "-o", "APT::Update::Error-Mode=any"], packages)
+    _run([*root, *APT, *options, "update", "-o", "APT::Update::Error-Mode=any"], packages)
     offered = _offered_names(packages, options)
     names = []
     for package in packages:
@@ -98,11 +120,11 @@ def _first_offered(package: str, offered: set[str]) -> str | None:
     return next((name for name in package.split(" | ") if name in offered), None)
 
 
-def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> None:
-    """Run apt-get for `packages`; raises SetupError with the reason."""
+def _run(command: list[str], packages: list[str], cwd: str | None = None) -> None:
+    """Run a step of getting `packages`; raises SetupError with the reason."""
     try:
         result = subprocess.run(
-            ["apt-get", "-q", *TIMEOUTS, *arguments],
+            command,
             cwd=cwd,
             text=True,
             errors="replace",
@@ -112,7 +134,7 @@ def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> N
             env={**os.environ, **ENVIRONMENT},
         )
     except OSError as error:
-        raise SetupError(f"cannot start apt-get: {error}") from None
+        raise SetupError(f"cannot start {command[0]}: {error}") from None
     if result.returncode == 0:
         return
     names = " ".join(packages)

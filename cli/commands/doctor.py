@@ -100,10 +100,10 @@ def _print_sections(sections: dict[str, list[str]]) -> None:
         print("    sudo apt install --no-install-recommends", *dict.fromkeys(packages))
     if worlds := [title.removesuffix(WITH_SUDO) for title in sections if title.endswith(WITH_SUDO)]:
         print("Once that world is ready, try a first run on this kernel's radios:")
-        print(f"    sudo {_program()} run chain-5 --world {worlds[-1]}")
+        print(f"    sudo {program()} run chain-5 --world {worlds[-1]}")
 
 
-def _program() -> str:
+def program() -> str:
     """Return this command's path, because sudo does not search the user's PATH."""
     launcher = Path(__file__).resolve().parents[2] / "roamcast"
     if not launcher.is_file():

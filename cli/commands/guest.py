@@ -43,11 +43,8 @@ def run(args: Arguments) -> int:
     """Return 0, or the command's exit code. Raises RoamcastError."""
     require_linux("the guest")
     from roamcast.emulation.guest import machine
-    from roamcast.emulation.worlds.mininet import installation
 
     if args.verb == "build":
-        for problem in installation.missing():
-            info(f"only for --world mininet: {problem}")
         print(f"The guest is ready in {build(args.source)}")
         return 0
     command = args.command[1:] if args.command[:1] == ["--"] else args.command

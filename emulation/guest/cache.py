@@ -17,16 +17,12 @@ from pathlib import Path
 from roamcast.emulation.guest import GuestError, packages, uml
 from roamcast.emulation.guest.packages import Step
 from roamcast.emulation.linux import programs
-from roamcast.node.host import xdg_directory
-from roamcast.util import sudo
-
-CACHE_HINT = "set XDG_CACHE_HOME to another folder"
+from roamcast.util import user_cache
 
 
 def root() -> Path:
-    """Return the folder that holds all guests. Under sudo, it is that of the invoking user."""
-    user = sudo.invoking_user()
-    return xdg_directory("XDG_CACHE_HOME", f"{user.pw_dir}/.cache" if user else ".cache") / "roamcast" / "guest"
+    """Return the folder that holds all guests."""
+    return user_cache.folder() / "guest"
 
 
 def folder() -> Path:
@@ -47,17 +43,22 @@ def require_built() -> None:
 
 def missing_for_build(source: Path | None = None) -> list[str]:
     """Return a message, with its fix, for each missing prerequisite of `build`."""
+    return obstacles() or [*programs.missing(uml.TOOLS, "the guest"), *uml.missing_source(source)]
+
+
+def obstacles() -> list[str]:
+    """Return those of `missing_for_build` that no package can remove."""
     if (machine := f"{platform.system()} {platform.machine()}") != "Linux x86_64":
         return [f'the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or `run.world="sim"`']
     work = _work_folder()
-    problems = [*programs.missing(uml.TOOLS, "the guest"), *uml.missing_source(source)]
+    problems = []
     if re.search(r"[\s:]", real := os.path.realpath(root())):
-        problems.append(f"{real}: Linux cannot be compiled in a path with spaces or colons; {CACHE_HINT}")
+        problems.append(f"{real}: Linux cannot be compiled in a path with spaces or colons; {user_cache.ADVICE}")
     free = shutil.disk_usage(next(filter(os.path.exists, work.parents))).free
     if free < uml.DISK_SPACE and free + sum(file.lstat().st_size for file in work.rglob("*")) < uml.DISK_SPACE:
         problems.append(
             f"the build needs {uml.DISK_SPACE / 1e9:.1f} GB, and {root()} has {free / 1e9:.1f} GB free; free some "
-            f"space, or {CACHE_HINT}"
+            f"space, or {user_cache.ADVICE}"
         )
     return problems
 
@@ -88,7 +89,9 @@ def build(notify: Callable[[str], None], step: Step, source: Path | None = None)
             step("removing the build files", 0.0)
             shutil.rmtree(work)
     except OSError as error:
-        raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {CACHE_HINT}") from None
+        raise GuestError(
+            f"cannot build the guest in {root()} ({error.strerror}); fix that, or {user_cache.ADVICE}"
+        ) from None
 
 
 def _work_folder() -> Path:

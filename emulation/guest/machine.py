@@ -22,6 +22,7 @@ from types import ModuleType
 from roamcast.emulation.guest import GuestError, cache, init, relay, session, uml
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel, programs
+from roamcast.util import user_cache
 
 MEMORY = 2048  # MiB; only what the guest touches is allocated
 STALL_TIMEOUT = 600.0  # s that the guest's clock may stand still
@@ -79,7 +80,8 @@ class Machine:
         writable = [share.resolve() for share in shares]
         hidden = programs.search_folders_under(Path(folder), "/run", "/dev/shm")
         read_only = [path for path in hidden if not any(map(path.is_relative_to, writable))]
-        environment = {**os.environ, "PATH": programs.search_path()}
+        cache_home = str(user_cache.folder().parent)  # in the guest, everyone is root
+        environment = {**os.environ, "PATH": programs.search_path(), user_cache.VARIABLE: cache_home}
         setup = init.Setup(writable, read_only, job, environment, folder)
         command = self.python_command(init)
         mask = os.umask(0)

@@ -16,7 +16,8 @@ from typing import IO, NamedTuple
 from roamcast.emulation.guest import GuestError
 from roamcast.emulation.records import is_disk_full
 
-# Ubuntu has this file too, in the package python-apt-common. It names Debian's own archive.
+TEMPLATE_PACKAGE = "python-apt-common"
+# Ubuntu has this file too, in that package. It names Debian's own archive.
 DEBIAN_TEMPLATE = Path("/usr/share/python-apt/templates/Debian.info")
 TIMEOUT = 30.0  # s without data
 AR_MAGIC = 8  # bytes

@@ -28,12 +28,12 @@ PINNED_SOURCE = (
 )
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
 DISK_SPACE = 1_300_000_000  # bytes, during the build
-EFFORT = "15 to 20 minutes of processor time"
+EFFORT = "about 9 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
 OBJECTS = 810  # files that the compiler produces, roughly
 # The kernel's only source of entropy becomes a constant, so that runs can be repeated.
 ENTROPY = "arch/um/os-Linux/util.c", "return getrandom(buf, len, flags);", "memset(buf, 0, len); return len;"
-# Everything else is off (`allnoconfig`). In particular, there is no driver that reaches the host's network.
+# Everything else is off (`allnoconfig`).
 OPTIONS = {
     "machine": "64BIT GENERIC_CPU UML_TIME_TRAVEL_SUPPORT HIGH_RES_TIMERS NO_HZ_IDLE CC_OPTIMIZE_FOR_SIZE NULL_CHAN "
     "STDERR_CONSOLE INIT_STACK_NONE RANDOM_TRUST_BOOTLOADER",
@@ -50,6 +50,7 @@ OPTIONS = {
     "802.11": "WIRELESS WLAN RFKILL CFG80211 CFG80211_WEXT CFG80211_CERTIFICATION_ONUS MAC80211 MAC80211_MESH "
     "MAC80211_RC_MINSTREL MAC80211_DEBUGFS MAC80211_HWSIM FW_LOADER",
     "WPA": "CRYPTO_AES CRYPTO_CCM CRYPTO_GCM CRYPTO_CMAC CRYPTO_LIB_ARC4 CRYPTO_MANAGER_DISABLE_TESTS",
+    "real devices": "UML_NET UML_NET_VECTOR",  # only through the descriptors on the kernel's command line
 }
 RECIPE = repr((SERIES, OPTIONS, ENTROPY))
 
@@ -59,14 +60,20 @@ def downloads() -> list[packages.Package]:
     return [packages.candidate(f"linux-source-{SERIES}") or packages.pinned(*PINNED_SOURCE)]
 
 
+def other_packages(source: Path | None) -> list[str]:
+    """Return the Debian packages that the build needs besides those of TOOLS."""
+    knows_mirror = source is not None or not missing_source(None)
+    return ["libc6-dev", *([] if knows_mirror else [packages.TEMPLATE_PACKAGE])]
+
+
 def missing_source(source: Path | None) -> list[str]:
     """Return a message unless `source` is a tarball of SERIES or, without one, apt can supply the source."""
-    advice = f"get linux-{SERIES}.N.tar.xz from the kernel's site and run `roamcast guest build --source FILE`"
+    advice = f"get linux-{SERIES}.N.tar.xz from the kernel's site, and give that file"
     if source is None:
         if all(package.urls for package in downloads()):
             return []
         problem = f"the guest needs the address of Debian's Linux {SERIES}, or `roamcast guest build --source FILE`"
-        return [f"{problem}{programs.APT_ADVICE}python-apt-common"]
+        return [f"{problem}{programs.APT_ADVICE}{packages.TEMPLATE_PACKAGE}"]
     if source.is_file() and re.fullmatch(rf"linux\D+{re.escape(SERIES)}\b.*\.tar\.[gx]z", source.name):
         return []
     return [f"{source}: found no source tarball of Linux {SERIES}; {advice}"]
@@ -149,8 +156,8 @@ def _output(folder: Path, *command: str) -> Iterator[str]:
                 os.killpg(process.pid, signal.SIGTERM)  # make then deletes its half-written files
     if process.returncode:
         raise GuestError(
-            f"the kernel build failed ({(problem or line).strip()[:200]}; see {path}); fix that and run "
-            "`roamcast guest build` again to continue"
+            f"the kernel build failed ({(problem or line).strip()[:200]}; see {path}); fix that, and repeat the "
+            "command to continue"
         )
 
 

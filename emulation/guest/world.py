@@ -6,7 +6,6 @@ The runner, the manifest and the analysis stay outside, so they work as for any 
 import contextlib
 import os
 import shutil
-from collections.abc import Sequence
 from pathlib import Path
 
 from roamcast.emulation import worlds
@@ -39,7 +38,7 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
         if name in NEED_RADIOS and os.geteuid() != 0 and cache.is_built():
             return GuestWorld(name, f"without root, world {name} runs in the guest")
         if name in NEED_RADIOS and (reason := radio.load_module()) not in (None, radio.NEEDS_ROOT):
-            return GuestWorld(name, f"{reason}, so world {name} needs a guest", alternatives=radio.missing_modprobe())
+            return GuestWorld(name, f"{reason}, so world {name} needs a guest", is_only_way=True)
     world = worlds.named(name)
     assert isinstance(world, launcher.RealTimeWorld)
     return world
@@ -48,23 +47,26 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
 class GuestWorld:
     """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages.
 
-    A `paced` run is no faster than the wall clock, so that the user can interact with it. `alternatives` are fixes
-    that may make the guest unnecessary, and are listed until it is built.
+    A `paced` run is no faster than the wall clock, so that the user can interact with it. `is_only_way` says that
+    this kernel offers no radios.
     """
 
-    def __init__(self, name: str, reason: str, paced: bool = True, alternatives: Sequence[str] = ()) -> None:
+    def __init__(self, name: str, reason: str, paced: bool = True, is_only_way: bool = False) -> None:
         self._name = name
-        self._alternatives = alternatives
+        self._is_only_way = is_only_way
         self._reason = reason
         self._paced = paced
 
     def missing(self) -> list[str]:
         """Return a message, with its fix, for each missing prerequisite. The guest uses this machine's software."""
         problems = installation.missing() if self._name == "mininet" else []
+        if self._name == "mininet" and self._is_only_way and not cache.is_built():
+            return [*problems, f"{self._reason}; {installation.SETUP_ADVICE}", *cache.obstacles()]
         try:
             cache.require_built()
         except GuestError as error:
-            problems += [*self._alternatives, *f"{self._reason}; {error}".splitlines()]
+            alternatives = radio.missing_modprobe() if self._is_only_way else []
+            problems += [*alternatives, *f"{self._reason}; {error}".splitlines()]
         return problems
 
     def check(self, scenario: Scenario) -> None:

@@ -35,7 +35,7 @@ class AttachError(RoamcastError):
 def import_mininet_wifi() -> None:
     """Make `mn_wifi` work with only the parts that the world `mininet` needs. Raises ImportError.
 
-    Those are Debian's Mininet, and the clones of Mininet-WiFi and wmediumd in /opt.
+    Those are Debian's Mininet, and the Mininet-WiFi and wmediumd of `roamcast setup mininet` or in /opt.
     """
     folders = _load("installation").clone_folders()
     sys.path.append(folders["PYTHONPATH"])

@@ -12,13 +12,32 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcast.emulation.linux import programs
+from roamcast.util import user_cache
 
-UPSTREAM = "https://github.com/intrig-unicamp/mininet-wifi"
-# The clones of Mininet-WiFi and wmediumd are found here without any variable, because sudo drops those.
+
+class Source(NamedTuple):
+    """A program that is in no package registry, at the commit that we test."""
+
+    name: str
+    url: str
+    commit: str
+
+    def folder(self) -> Path:
+        """Return the place of its files in the user's cache."""
+        return user_cache.folder() / "mininet" / f"{self.name}-{self.commit[:9]}"
+
+
+# Mininet-WiFi 2.7 as of 2025-11-19. Its last tag (2.4.3) dates from 2020 and needs an older Python.
+MININET_WIFI = Source(
+    "mininet-wifi", "https://github.com/intrig-unicamp/mininet-wifi", "eaa5accbddee4f43d5743fabf6748ef5d4d75608"
+)
+WMEDIUMD = Source("wmediumd", "https://github.com/ramonfontes/wmediumd", "1ea88d531556bf8e85466a8a0820b29a1d303857")
+# A user's own clones are found here without any variable, because sudo drops those.
 FOLDER = Path("/opt")
+SETUP_ADVICE = "run `roamcast setup mininet`"
 DEBIAN_PACKAGES = {
     "iw": "iw",
     "rfkill": "rfkill",
@@ -31,12 +50,17 @@ DEBIAN_PACKAGES = {
 ACCESS_POINT_PACKAGES = {"hostapd": "hostapd", "brctl": "bridge-utils", "iwconfig": "wireless-tools"}
 WMEDIUMD_TRIAL = 0.5  # seconds for which wmediumd must stay up
 IMPORTS = Path(__file__).with_name("lazy_imports.py")
+_MODULE_NAMES = {"mn_wifi": "Mininet-WiFi", "mininet": "Mininet"}
 _PRINT_ABSENT = "import importlib.util as u, sys; print(*(name for name in sys.argv[1:] if not u.find_spec(name)))"
 
 
 def clone_folders() -> dict[str, str]:
-    """Return the folder below FOLDER that is added to each search path."""
-    return {"PYTHONPATH": str(FOLDER / "mininet-wifi"), "PATH": str(FOLDER / "wmediumd/wmediumd")}
+    """Return the folder that is added to each search path: the one in the user's cache, or else that in FOLDER."""
+
+    def clone(source: Source) -> Path:
+        return source.folder() if os.path.isdir(source.folder()) else FOLDER / source.name
+
+    return {"PYTHONPATH": str(clone(MININET_WIFI)), "PATH": str(clone(WMEDIUMD) / "wmediumd")}
 
 
 def environment(cwd: Path) -> dict[str, str]:
@@ -60,7 +84,7 @@ def find_python(cwd: Path) -> tuple[str, list[str]]:
     """
     folders = [*programs.SYSTEM_PATH, *programs.search_folders(cwd)["PATH"]]
     on_path = (shutil.which("python3", path=folder) for folder in folders)
-    modules = ["mn_wifi", "mininet"]
+    modules = list(_MODULE_NAMES)
     absent = {}
     for python in dict.fromkeys([sys.executable, *filter(None, on_path)]):
         result = _run([python, "-c", _PRINT_ABSENT, *modules], cwd)
@@ -76,48 +100,64 @@ def find_wmediumd(cwd: Path) -> str | None:
 
 
 def missing() -> list[str]:
-    """Return a message, with its fix, for each part that is missing or does not start."""
+    """Return one message for all absent parts, and one for each that does not start, each with its fix."""
     cwd = Path.cwd()
-    return [*_check_modules(cwd), *_check_wmediumd(cwd), *programs.missing(DEBIAN_PACKAGES, "Mininet-WiFi")]
+    python, modules = find_python(cwd)
+    wmediumd = find_wmediumd(cwd)
+    absent = [name for module, name in _MODULE_NAMES.items() if module in modules]
+    absent += [] if wmediumd else ["wmediumd"]
+    absent += [program for program in DEBIAN_PACKAGES if programs.which(program) is None]
+    problems = [f"world mininet needs {', '.join(absent)}; {SETUP_ADVICE}"] if absent else []
+    if not modules and (fault := _import_fault(python, cwd)):
+        problems.append(f"{python} cannot import Mininet-WiFi ({fault}); {_advice('PYTHONPATH', 'mn_wifi', cwd)}")
+    if wmediumd and (fault := _wmediumd_fault(wmediumd, cwd)):
+        problems.append(f"{wmediumd} does not start ({fault}); {_advice('PATH', 'wmediumd', cwd)}")
+    return problems
 
 
 def missing_for_access_points() -> list[str]:
     """Return a message, with its fix, if access points lack a program. Mininet-WiFi would ignore that."""
-    return programs.missing(ACCESS_POINT_PACKAGES, "a network with access points")
+    absent = [program for program in ACCESS_POINT_PACKAGES if programs.which(program) is None]
+    return [f"a network with access points needs {', '.join(absent)}; {SETUP_ADVICE}"] if absent else []
 
 
-def _check_modules(cwd: Path) -> list[str]:
-    python, absent = find_python(cwd)
-    problems = []
-    if "mn_wifi" in absent:
-        problems.append(
-            f"Mininet-WiFi is not installed; clone {UPSTREAM} into {FOLDER}, or get a complete machine from "
-            "Roamcast's Vagrantfile: vagrant up"
-        )
-    if "mininet" in absent:
-        problems.append(f"Mininet-WiFi needs Mininet in the same Python{programs.APT_ADVICE}mininet")
-    if not absent and (result := _run([python, "-c", IMPORTS.read_text()], cwd)).returncode:
-        problems.append(f"{python} cannot import Mininet-WiFi ({_last_line(result)}); reinstall it from {UPSTREAM}")
-    return problems
+def unusable_sources() -> list[Source]:
+    """Return those of Mininet-WiFi and wmediumd that are absent or do not start."""
+    cwd = Path.cwd()
+    python, modules = find_python(cwd)
+    wmediumd = find_wmediumd(cwd)
+    unusable = []
+    if "mn_wifi" in modules or (not modules and _import_fault(python, cwd)):
+        unusable.append(MININET_WIFI)
+    if wmediumd is None or _wmediumd_fault(wmediumd, cwd):
+        unusable.append(WMEDIUMD)
+    return unusable
 
 
-def _check_wmediumd(cwd: Path) -> list[str]:
-    advice = "install it with the option -l of Mininet-WiFi's util/install.sh"
-    if (program := find_wmediumd(cwd)) is None:
-        return [f"Mininet-WiFi needs wmediumd on the PATH, or built in {FOLDER / 'wmediumd'}; {advice}"]
+def _advice(variable: str, name: str, cwd: Path) -> str:
+    """Return the fix for a broken part. One on the caller's search path `variable` would hide a new installation."""
+    for folder in programs.search_folders(cwd).get(variable, ()):
+        if os.path.exists(path := os.path.join(folder, name)):
+            return f"remove {path}, and {SETUP_ADVICE}"
+    return SETUP_ADVICE
+
+
+def _import_fault(python: str, cwd: Path) -> str | None:
+    result = _run([python, "-c", IMPORTS.read_text()], cwd)
+    return _last_line(result) if result.returncode else None
+
+
+def _wmediumd_fault(program: str, cwd: Path) -> str | None:
     try:
         result = _start_wmediumd(program, cwd)
     except subprocess.TimeoutExpired:
-        return []
+        return None
     except OSError as error:
-        return [f"{program} does not start ({error.strerror}); {advice}"]
+        return error.strerror
     if result.returncode == -signal.SIGABRT:
-        return [
-            f"{program} aborts at its start ({_last_line(result)}), as it does with Ubuntu's compiler settings; "
-            "in its source folder: sudo make clean install CC='gcc -U_FORTIFY_SOURCE'"
-        ]
+        return "it aborts, as it does if Ubuntu's compiler has built it without -U_FORTIFY_SOURCE"
     # It exits with 1 if mac80211_hwsim is not loaded.
-    return [] if result.returncode in (0, 1) else [f"{program} does not start ({_last_line(result)}); {advice}"]
+    return None if result.returncode in (0, 1) else _last_line(result)
 
 
 def _start_wmediumd(program: str, cwd: Path) -> subprocess.CompletedProcess[str]:

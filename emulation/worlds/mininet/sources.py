@@ -1,0 +1,105 @@
+"""Fetching Mininet-WiFi and wmediumd into the user's cache, and compiling the latter.
+
+A program's folder is named after its commit, and appears only when it is complete.
+"""
+
+import contextlib
+import fcntl
+import os
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from roamcast.emulation.linux import programs
+from roamcast.emulation.worlds.mininet.installation import MININET_WIFI, WMEDIUMD, Source
+from roamcast.errors import RoamcastError
+from roamcast.util import user_cache
+
+DEBIAN_PACKAGES = {
+    MININET_WIFI: "git ca-certificates",
+    WMEDIUMD: "git ca-certificates make gcc pkg-config libc6-dev libevent-dev libconfig-dev libnl-genl-3-dev",
+}
+# With Ubuntu's default for _FORTIFY_SOURCE, wmediumd aborts when it reads an error table.
+COMPILER = "gcc -w -U_FORTIFY_SOURCE"
+STALL_TIMEOUT = 30  # s without data from a server
+
+
+class SourceError(RoamcastError):
+    """A program cannot be fetched or compiled. The message gives the reason and a remedy."""
+
+
+def check_copy(source: Source, copy: Path) -> None:
+    """Raise SourceError unless `copy` looks like a git repository."""
+    if not ((copy / ".git").exists() or (copy / "objects").is_dir()):
+        raise SourceError(f"{copy}: found no git repository; make one with `git clone {source.url}`")
+
+
+def install(source: Source, copy: Path | None = None) -> None:
+    """Fill the source's `folder` anew, from its makers or from a local clone. Raises SourceError."""
+    folder = source.folder()
+    if os.pathsep in str(folder):
+        raise SourceError(f"{folder}: a search path cannot hold a folder with a colon; {user_cache.ADVICE}")
+    work = folder.with_suffix(".unfinished")
+    try:
+        with _locked(folder.parent):
+            shutil.rmtree(work, ignore_errors=True)
+            work.mkdir()
+            _fetch(source, copy, work)
+            if source == WMEDIUMD and (problem := _call(work / "wmediumd", "make", f"CC={COMPILER}")):
+                raise SourceError(f"cannot compile wmediumd in {work} ({problem}); fix that and try again")
+            shutil.rmtree(folder, ignore_errors=True)
+            work.rename(folder)
+    except OSError as error:
+        raise SourceError(
+            f"cannot write to {folder.parent} ({error.strerror}); fix that, or {user_cache.ADVICE}"
+        ) from None
+
+
+def _fetch(source: Source, copy: Path | None, work: Path) -> None:
+    """Put the files of the pinned commit into `work`. Git verifies them against the commit's hash."""
+    if copy is None:
+        origin = [source.url]
+        advice = (
+            f"check the network, or clone {source.url} on another machine and give that copy as --{source.name} DIR"
+        )
+    else:
+        # A copy on a USB stick often belongs to another user. It is only read.
+        origin = ["--upload-pack=git -c 'safe.directory=*' upload-pack", str(copy.resolve())]
+        advice = f"{copy} must be a clone of {source.url} that has this commit"
+    give_up = ["-c", "http.lowSpeedLimit=1", "-c", f"http.lowSpeedTime={STALL_TIMEOUT}"]
+    for arguments in (
+        ["init", "--quiet", "--template="],
+        [*give_up, "fetch", "--quiet", "--depth=1", *origin, source.commit],
+        ["-c", "core.autocrlf=false", "checkout", "--quiet", source.commit],
+    ):
+        if problem := _call(work, "git", *arguments):
+            raise SourceError(f"cannot fetch commit {source.commit[:9]} of {source.name} ({problem}); {advice}")
+    shutil.rmtree(work / ".git")
+
+
+def _call(folder: Path, program: str, *arguments: str) -> str | None:
+    """Run a program in `folder`. Return the line that explains its failure, or None."""
+    if (path := programs.which(program)) is None:
+        return f"{program} is not installed"
+    environment = {**os.environ, "LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0"}
+    result = subprocess.run(
+        [path, *arguments], cwd=folder, env=environment, input="", capture_output=True, text=True, errors="replace"
+    )
+    if result.returncode == 0:
+        return None
+    lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
+    errors = [line for line in lines if "error:" in line or "fatal:" in line]
+    return (errors[0] if errors else lines[-1]).removeprefix("fatal: ")
+
+
+@contextlib.contextmanager
+def _locked(folder: Path) -> Iterator[None]:
+    """Create a folder, and wait until no other process works in it."""
+    folder.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
