@@ -5,8 +5,6 @@
 # Use it with VirtualBox, libvirt or QEMU. If a step fails, `vagrant provision` picks up from there.
 # docs/how-to/emulate/mininet.md says which steps have never run.
 
-# Mininet-WiFi 2.7 as of 2025-11-19. Its last tag (2.4.3) dates from 2020 and needs an older Python.
-MININET_WIFI = "eaa5accbddee4f43d5743fabf6748ef5d4d75608".freeze
 # The checkout is synced one way only, because the providers have no kind of shared folder in common.
 FETCH = "vagrant ssh -- tar -cf - runs | tar -xf -".freeze
 
@@ -30,8 +28,12 @@ Vagrant.configure("2") do |config|
   config.vm.provider "virtualbox" do |machine|
     machine.memory = 4096
     machine.cpus = 2
-    # On x86, a second processor needs this. Arm has no such option.
-    machine.customize ["modifyvm", :id, "--ioapic", "on"] if DebianBox::ARCHITECTURE == "amd64"
+    if DebianBox::ARCHITECTURE == "amd64"
+      # A second processor needs this.
+      machine.customize ["modifyvm", :id, "--ioapic", "on"]
+      # Without a serial port, Debian's cloud image may panic while it grows its disk.
+      machine.customize ["modifyvm", :id, "--uart1", "0x3F8", "4", "--uartmode1", "file", File::NULL]
+    end
   end
 
   config.vm.provider "libvirt" do |machine|
@@ -42,6 +44,8 @@ Vagrant.configure("2") do |config|
 
   config.vm.provider "qemu" do |machine|
     machine.memory = "4G"
+    # The plug-in's default is `-vga none`, with which the image's boot loader hangs on x86.
+    machine.other_default = %w[-parallel null -monitor none -display none -vga std] if DebianBox::ARCHITECTURE == "amd64"
   end
 
   # After the first boot, cloud-init is still growing the disk and using apt.
@@ -51,20 +55,7 @@ Vagrant.configure("2") do |config|
     timeout 600 cloud-init status --wait || echo 'cloud-init did not finish cleanly; continuing' >&2
     apt-get -q update
     install='apt-get -q -o DPkg::Lock::Timeout=600 install -y --no-install-recommends'
-    $install git gcc libc6-dev pkg-config pipx
-    $install mininet iw rfkill ethtool iproute2 net-tools procps hostapd bridge-utils wireless-tools
-    $install mosquitto babeld
-  SHELL
-
-  # The installer's -l installs wmediumd.
-  config.vm.provision "mininet-wifi", type: "shell", inline: <<~SHELL
-    set -eu
-    export DEBIAN_FRONTEND=noninteractive
-    rm -rf /opt/mininet-wifi
-    git clone -q https://github.com/intrig-unicamp/mininet-wifi /opt/mininet-wifi
-    cd /opt/mininet-wifi
-    git checkout -q #{MININET_WIFI}
-    PYTHON=python3 util/install.sh -l
+    $install pipx mosquitto babeld
   SHELL
 
   config.vm.provision "roamcast", type: "shell", privileged: false, inline: <<~SHELL
@@ -72,6 +63,6 @@ Vagrant.configure("2") do |config|
     sudo ln -sf "$HOME/roamcast/roamcast" /usr/local/bin/roamcast
     # The launcher needs a newer Python than Debian's, and gets it through uv.
     roamcast --version 2>/dev/null || pipx install uv
-    roamcast doctor mininet
+    roamcast setup mininet
   SHELL
 end

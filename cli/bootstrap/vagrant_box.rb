@@ -45,6 +45,10 @@ class DebianBox
 
   # Write the box for a machine's provider, unless Vagrant has the box or the machine.
   def pack(machine)
+    # Earlier versions of that plug-in emulate Arm on every machine.
+    if machine.provider_name == :qemu && !Vagrant.has_plugin?("vagrant-qemu", ">= 0.4.0")
+      raise Error, "The provider QEMU needs vagrant-qemu 0.4.0 or later: vagrant plugin update vagrant-qemu"
+    end
     return if machine.box || machine.id
 
     unless Vagrant::Util::Which.which("qemu-img")

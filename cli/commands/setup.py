@@ -109,7 +109,7 @@ def _make_plan(args: Arguments) -> Plan:
         **(uml.TOOLS if builds_guest else {}),
     }
     packages = [package for program, package in wanted.items() if programs.which(program) is None]
-    packages += [package for source in needed for package in sources.DEBIAN_PACKAGES[source].split()]
+    packages += [package for source in needed for package in sources.DEBIAN_PACKAGES[source.name].split()]
     if builds_guest:
         if problems := [*cache.obstacles(), *(uml.missing_source(args.linux) if args.linux else ())]:
             raise UserError("\n".join(problems))

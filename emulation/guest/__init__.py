@@ -1,6 +1,7 @@
 """The guest: a second Linux kernel, run by an ordinary user, that has 802.11 radios and a virtual clock.
 
-It sees this machine's files read-only and has no network to the outside (docs/how-to/emulate/netns.md).
+It sees this machine's files read-only, and its only network to the outside leads to a run's real devices
+(docs/how-to/emulate/netns.md).
 
 packages    Debian packages: download, checksum, unpack
 uml         how to compile and boot the kernel
@@ -10,6 +11,7 @@ init        its first process
 relay       messages and socket connections between the two, through a shared folder
 session     a command in the guest, attached to the user's terminal
 world, job  a real-time world in the guest: the outer and the inner half
+devices     the real devices of such a run
 """
 
 from roamcast.errors import RoamcastError

@@ -107,7 +107,7 @@ def _locked(work: Path) -> Iterator[None]:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         os.close(descriptor)
-        raise GuestError(f"another `roamcast guest build` is running in {work}; wait for it to finish") from None
+        raise GuestError(f"the guest is already being built in {work}; wait for it to finish") from None
     try:
         yield
     finally:

@@ -49,6 +49,7 @@ class Setup(NamedTuple):
     job: list[str] | None
     environment: dict[str, str]
     folder: str
+    is_virtual: bool = True  # its clock
 
 
 def main(scratch: Path) -> None:
@@ -65,7 +66,9 @@ def main(scratch: Path) -> None:
     for program in ("modprobe", "lsmod"):  # the drivers are already there, but Mininet-WiFi insists on these
         os.symlink("/bin/true", f"{STUBS}/{program}")
     path = f"{STUBS}:{setup.environment['PATH']}"
-    overrides = {virtual.VARIABLE: "1", "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    overrides = {"TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    if setup.is_virtual:
+        overrides[virtual.VARIABLE] = "1"
     overrides[virtual.SHARES] = json.dumps(list(map(str, setup.shares)))
     (scratch / "setup").unlink()  # it holds the user's environment
     os.makedirs(setup.folder, exist_ok=True)  # it may be in /run or /dev/shm

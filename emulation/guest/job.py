@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast.emulation import runner, worlds
+from roamcast.emulation.guest import devices
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.launcher import RealTimeWorld, scenario_problems
+from roamcast.emulation.realtime.launcher import RealTimeRun, RealTimeWorld, scenario_problems
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.base import Progress, Refusal, WorldError
 from roamcast.mobility import Movement
@@ -21,6 +22,7 @@ class Job(NamedTuple):
     scenario: Scenario
     movement: Movement
     path: Path  # of the run directory
+    real: devices.Devices | None = None
 
 
 class Status(NamedTuple):
@@ -33,7 +35,9 @@ def main(scratch: Path) -> None:
     """Execute the run. `scratch` is the folder shared with the caller."""
     requests = Mailbox(scratch, "requests")
     updates = Mailbox(scratch, "updates")
-    scenario, movement, path = next(requests.received())
+    scenario, movement, path, real = next(requests.received())
+    if real is not None:
+        devices.name_ports(real.interfaces)
     runner.check(scenario)  # loads the plug-ins
     world = worlds.named(scenario.run.world)
     assert isinstance(world, RealTimeWorld)
@@ -47,6 +51,8 @@ def main(scratch: Path) -> None:
         run.stopping |= any(requests.received())
 
     run = world.prepare(scenario, movement, report, updates.send)
+    if real is not None:
+        _connect(run, real, scratch)
     failure = None
     try:
         (path / "control").mkdir(exist_ok=True)
@@ -55,3 +61,15 @@ def main(scratch: Path) -> None:
     except (WorldError, DiskFull) as error:
         failure = error
     updates.send(Status(run.now(), run.manifest_entries(), failure))
+
+
+def _connect(run: RealTimeRun, real: devices.Devices, scratch: Path) -> None:
+    """Give the run what the caller has given to its stand-in outside."""
+    run.radio_ports = real.radio_ports
+    run.device_macs = real.macs
+    run.start_delay = real.start_delay
+    if real.controlled:
+        inside = devices.Inside(scratch, real.controlled)
+        inside.compare_clocks()
+        run.device_channels = inside.channels
+        run.on_announcement = inside.announce

@@ -72,8 +72,10 @@ class Machine:
     def booted(self) -> bool:
         return self._clock > 0
 
-    def boot(self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int) -> None:
-        """Start the guest with these writable folders; `memory` and `date` as in uml.command. Raises GuestError."""
+    def boot(
+        self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int, ports: Sequence[socket.socket] = ()
+    ) -> None:
+        """Start the guest with these writable folders; the last three as in uml.command. Raises GuestError."""
         scratch = self.scratch
         folder = str(current_folder())
         check_visible(__file__, sys.prefix, sys.executable)
@@ -82,7 +84,7 @@ class Machine:
         read_only = [path for path in hidden if not any(map(path.is_relative_to, writable))]
         cache_home = str(user_cache.folder().parent)  # in the guest, everyone is root
         environment = {**os.environ, "PATH": programs.search_path(), user_cache.VARIABLE: cache_home}
-        setup = init.Setup(writable, read_only, job, environment, folder)
+        setup = init.Setup(writable, read_only, job, environment, folder, is_virtual=not ports)
         command = self.python_command(init)
         mask = os.umask(0)
         os.umask(mask)
@@ -95,7 +97,8 @@ class Machine:
         try:
             with (scratch / "console").open("ab") as console:
                 self._process = subprocess.Popen(
-                    uml.command(cache.folder(), memory, date),
+                    uml.command(cache.folder(), memory, date, ports),
+                    pass_fds=[port.fileno() for port in ports],
                     cwd=scratch,
                     env={"PATH": programs.search_path(), "TMPDIR": _memory_folder(memory)},
                     stdin=subprocess.DEVNULL,

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 POLL = 0.02  # s
+QUICK_POLL = 0.0001  # s
 CHUNK = 1 << 16  # bytes per message of a connection
 WINDOW = 16  # unread messages before the sender waits
 
@@ -35,6 +36,12 @@ class Mailbox:
     def full(self) -> bool:
         """Return whether the receiver is WINDOW messages behind."""
         return os.path.exists(f"{self._prefix}{self._next - WINDOW}")
+
+    def wait(self, timeout: float) -> None:
+        """Return as soon as a message is pending, or after `timeout` seconds."""
+        deadline = time.monotonic() + timeout
+        while not os.path.exists(f"{self._prefix}{self._next}") and time.monotonic() < deadline:
+            time.sleep(QUICK_POLL)
 
     def received(self) -> Iterator[Any]:
         """Yield the pending messages without blocking. Raises OSError."""

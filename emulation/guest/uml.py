@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -161,16 +162,28 @@ def _output(folder: Path, *command: str) -> Iterator[str]:
         )
 
 
-def command(built: Path, memory: int, date: int) -> list[str]:
+def port_name(number: int) -> str:
+    """Return the name of the guest's interface for one of the `ports` of `command`."""
+    return f"vec{number}"
+
+
+def command(built: Path, memory: int, date: int, ports: Sequence[socket.socket] = ()) -> list[str]:
     """Return the command that, run in the shared folder, boots into the script `init` there.
 
-    `memory` is in MiB, and `date` is the guest's wall clock at boot in Unix seconds.
+    `memory` is in MiB, and `date` is the guest's wall clock at boot in Unix seconds. `ports` are packet sockets that
+    the process must inherit (arch/um/drivers/vector_user.c). With any, the guest has this machine's time instead.
     """
+    interfaces = [
+        f"{port_name(number)}:transport=fd,fd={port.fileno()},vec=0,mac={port.getsockname()[-1].hex(':')}"
+        for number, port in enumerate(ports)
+    ]
+    virtual_time = ["time-travel=inf-cpu", f"time-travel-start={date * 10**9}"]
     return [
         str(built / "linux"),
         f"mem={memory}M",
         *("root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro"),
-        *("time-travel=inf-cpu", f"time-travel-start={date * 10**9}", "mac80211_hwsim.radios=0"),
+        *(interfaces or virtual_time),
+        "mac80211_hwsim.radios=0",
         *("con=null", "con0=null", "stderr=1", "console=stderr", "quiet", "uml_dir=.", "umid=uml"),
         # The command line also seeds the random numbers, so it must not contain the name of the shared folder.
         *("init=/bin/sh", "--", "/proc/self/cwd/init"),

@@ -4,15 +4,19 @@ The runner, the manifest and the analysis stay outside, so they work as for any 
 """
 
 import contextlib
+import copy
 import os
 import shutil
+import socket
+from collections.abc import Callable
 from pathlib import Path
 
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import GuestError, cache, job, machine, session
+from roamcast.emulation.guest import GuestError, cache, devices, job, machine, session
 from roamcast.emulation.guest.relay import Mailbox
-from roamcast.emulation.linux import programs
+from roamcast.emulation.linux import kernel, port, programs
 from roamcast.emulation.realtime import launcher, virtual
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Notify, Progress, Refusal, Report, WorldError
@@ -34,7 +38,7 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
     """
     if not virtual.in_guest():
         if virtual_time:
-            return GuestWorld(name, "`virtual_time=True` needs a guest")
+            return GuestWorld(name, "`virtual_time=True` needs a guest", must_be_virtual=True)
         if name in NEED_RADIOS and os.geteuid() != 0 and cache.is_built():
             return GuestWorld(name, f"without root, world {name} runs in the guest")
         if name in NEED_RADIOS and (reason := radio.load_module()) not in (None, radio.NEEDS_ROOT):
@@ -44,16 +48,24 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
     return world
 
 
+def _interfaces(scenario: Scenario) -> dict[int, str]:
+    """Return the interface of this machine behind which each real device is, by host."""
+    return {host: name for host in range(len(scenario.names)) if (name := scenario.hosts.interface_of(host))}
+
+
 class GuestWorld:
     """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages.
 
     A `paced` run is no faster than the wall clock, so that the user can interact with it. `is_only_way` says that
-    this kernel offers no radios.
+    this kernel offers no radios. A run with real devices keeps real time, and is refused with `must_be_virtual`.
     """
 
-    def __init__(self, name: str, reason: str, paced: bool = True, is_only_way: bool = False) -> None:
+    def __init__(
+        self, name: str, reason: str, paced: bool = True, is_only_way: bool = False, must_be_virtual: bool = False
+    ) -> None:
         self._name = name
         self._is_only_way = is_only_way
+        self._must_be_virtual = must_be_virtual
         self._reason = reason
         self._paced = paced
 
@@ -71,12 +83,13 @@ class GuestWorld:
 
     def check(self, scenario: Scenario) -> None:
         problems = [*self.missing(), *launcher.missing_commands(scenario, programs.search_path())]
-        problems += [
-            f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; "
-            'use `run.world="netns"` in real time'
-            for host in range(len(scenario.names))
-            if (interface := scenario.hosts.interface_of(host)) is not None
-        ]
+        if self._must_be_virtual:
+            problems += [
+                f"host {host}'s real device behind {interface} cannot keep virtual time; leave out `virtual_time=True`"
+                for host, interface in _interfaces(scenario).items()
+            ]
+        else:
+            problems += launcher.port_problems(scenario)
         try:
             machine.current_folder()
             obstacles = scenario.obstacles.file if scenario.obstacles else None
@@ -90,7 +103,7 @@ class GuestWorld:
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> GuestRun:
         cache.require_built()
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
-        notify("starting the guest, to run in virtual time ...")
+        notify(f"starting the guest, to run in {'real' if _interfaces(scenario) else 'virtual'} time ...")
         return GuestRun(scenario, movement, progress, notify, self._paced)
 
 
@@ -104,9 +117,17 @@ class GuestRun:
         self._movement = movement
         self._progress = progress
         self._notify = notify
-        self._paced = paced
-        self._status = job.Status(0.0, {"fidelity": virtual.annotate({})})
+        self._interfaces = list(_interfaces(scenario).values())
+        self._paced = paced and not self._interfaces
+        fidelity = {"real_time": True} if self._interfaces else virtual.annotate({})
+        self._status = job.Status(0.0, {"workload": {}, "fidelity": fidelity})
         self.stopping = False
+        # These four serve the real devices that the run has started, as in `RealTimeRun`.
+        self.device_macs: dict[int, bytes] = {}
+        self.device_channels: dict[int, Channel] = {}
+        self.start_delay = 0.0
+        self.on_announcement: Callable[[float], None] = lambda began: None
+        self.clock_error = 0.0  # s; bounds the error of the time that `on_announcement` gets
 
     @property
     def begun(self) -> bool:
@@ -116,7 +137,10 @@ class GuestRun:
         return self._status.now
 
     def manifest_entries(self) -> dict[str, object]:
-        return self._status.manifest
+        entries = copy.deepcopy(self._status.manifest)
+        if self._interfaces:
+            entries["fidelity"].setdefault("notes", []).append(devices.NOTE)
+        return entries
 
     def run(self, directory: RunDirectory) -> None:
         path = directory.path.resolve()
@@ -151,7 +175,7 @@ class GuestRun:
         try:
             (path / "control").mkdir()
             guest.listen(path / session.SOCKET, None)
-            for host in filter(self._scenario.hosts.runs_node, range(len(self._movement))):
+            for host in filter(self._scenario.hosts.emulates_node, range(len(self._movement))):
                 control = path / "control" / f"{host}.sock"
                 guest.listen(control, control)
         except OSError as error:
@@ -162,9 +186,9 @@ class GuestRun:
 
     def _follow(self, guest: machine.Machine, path: Path) -> None:
         requests, updates, exits = (Mailbox(guest.scratch, name) for name in ("requests", "updates", "exit"))
-        requests.send(job.Job(self._scenario, self._movement, path))
-        command = guest.python_command(job)
-        guest.boot([path], command, machine.MEMORY + MEMORY_PER_HOST * len(self._movement), int(EPOCH))
+        requests.send(job.Job(self._scenario, self._movement, path, self._devices()))
+        outside = devices.Outside(guest.scratch, self.device_channels, self.on_announcement)
+        self._boot(guest, path)
         code = None
         stop_sent = False
         while code is None:
@@ -173,11 +197,28 @@ class GuestRun:
                 requests.send("stop")
             guest.paced = self._paced and self.begun and not self.stopping
             guest.poll()
+            outside.exchange()
+            self.clock_error = outside.clock_error
             code = next(exits.received(), None)
             for message in updates.received():
                 self._handle(message)
         if code:
             raise GuestError(f"the run crashed in the guest ({guest.error_summary(code)}); see {path / 'guest.log'}")
+
+    def _devices(self) -> devices.Devices | None:
+        if not self._interfaces:
+            return None
+        radios = frozenset(filter(port.is_radio, self._interfaces))
+        return devices.Devices(self._interfaces, list(self.device_channels), radios, self.device_macs, self.start_delay)
+
+    def _boot(self, guest: machine.Machine, path: Path) -> None:
+        memory = machine.MEMORY + MEMORY_PER_HOST * len(self._movement)
+        with contextlib.ExitStack() as stack:
+            try:
+                ports = [stack.enter_context(socket.socket(fileno=port.open_port(name))) for name in self._interfaces]
+            except kernel.Unsupported as error:
+                raise GuestError(str(error)) from None
+            guest.boot([path], guest.python_command(job), memory, int(EPOCH), ports)
 
     def _handle(self, message: str | Progress | job.Status) -> None:
         if isinstance(message, str):

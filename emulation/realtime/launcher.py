@@ -69,7 +69,13 @@ def scenario_problems(scenario: Scenario) -> list[str]:
             f"{hosts} hosts need {needed} open files and this session may have {allowed}, enough for {max_hosts} "
             f'hosts; raise the limit as root (ulimit -Hn {needed}), or use `run.world="sim"`'
         )
-    for host in range(hosts):
+    return [*problems, *port_problems(scenario)]
+
+
+def port_problems(scenario: Scenario) -> list[str]:
+    """Return a message for each real device whose interface cannot be opened."""
+    problems = []
+    for host in range(len(scenario.names)):
         if (interface := scenario.hosts.interface_of(host)) is not None:
             try:
                 os.close(port.open_port(interface))
@@ -140,6 +146,8 @@ class RealTimeRun:
         self.device_channels: dict[int, Channel] = {}
         self.start_delay = 0.0
         self.on_announcement: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
+        self.clock_error = 0.0  # s; bounds the error of that time
+        self.radio_ports: frozenset[str] = frozenset()  # see `Plan`
         self._now = 0.0
         self._epoch: float | None = None
         self._creation_seconds: float | None = None  # s until all hosts were there
@@ -188,6 +196,7 @@ class RealTimeRun:
             plan.neighbors = netlink.permanent_neighbors(plan.hosts)
         plan.device_macs = self.device_macs
         plan.device_channels = self.device_channels
+        plan.radio_ports = self.radio_ports
         plan.start_delay = self.start_delay
         here, there = Channel.pair()
         pid = _start(plan, there)

@@ -142,6 +142,7 @@ class Plan:
     device_macs: dict[int, bytes] = field(default_factory=dict)  # by host, of the real devices that the run has started
     device_channels: dict[int, Channel] = field(default_factory=dict)  # by host: takes a worker's requests to those
     start_delay: float = 0.0  # further seconds between the announcement of the start and the start, for those devices
+    radio_ports: frozenset[str] = frozenset()  # in the guest: the interfaces that are radios outside
     churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host
     medium: ProcessStats = field(init=False)

@@ -200,14 +200,17 @@ def _is_running(pid: int) -> bool:
 
 def _record(scenario: Scenario, path: Path, virtual_time: bool, input_root: str) -> list[str]:
     """Record a complete and valid run in `path`, and return a note for each invalid attempt. Raises WorldError."""
-    world = with_devices(worlds.named(scenario.run.world), scenario)
+    world = worlds.named(scenario.run.world)
     has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
     if scenario.run.world == "sim" and has_repairs:  # their cost is read from the control messages
         world = Sim(captures_control=True)
-    if virtual_time:  # this import needs Linux
-        from roamcast.emulation.guest.world import GuestWorld
+    if scenario.run.world != "sim":  # this import needs Linux
+        from roamcast.emulation.guest.world import GuestWorld, choose
 
-        world = GuestWorld(scenario.run.world, "the sweep needs a guest", paced=False)
+        if virtual_time:
+            world = GuestWorld(scenario.run.world, "the sweep needs a guest", paced=False)
+        else:
+            world = with_devices(choose(scenario.run.world, virtual_time=False), scenario)
     notes: list[str] = []
     for _ in range(MAX_ATTEMPTS):
         shutil.rmtree(path, ignore_errors=True)  # of an earlier attempt

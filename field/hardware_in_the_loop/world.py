@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.emulation import addresses
+from roamcast.emulation.guest.world import GuestRun
 from roamcast.emulation.realtime.launcher import RealTimeRun
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, World, WorldError
@@ -54,14 +55,14 @@ class WorldWithDevices:
         self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify
     ) -> RunWithDevices:
         run = self._world.prepare(scenario, movement, progress, notify)
-        assert isinstance(run, RealTimeRun)  # a guest refuses real devices
+        assert isinstance(run, RealTimeRun | GuestRun)
         return RunWithDevices(run, scenario, movement, notify)
 
 
 class RunWithDevices:
     """A `Run` that prepares the devices before the emulated hosts start, and collects their records afterwards."""
 
-    def __init__(self, run: RealTimeRun, scenario: Scenario, movement: Movement, notify: Notify) -> None:
+    def __init__(self, run: RealTimeRun | GuestRun, scenario: Scenario, movement: Movement, notify: Notify) -> None:
         self._run = run
         self._scenario = scenario
         self._movement = movement
@@ -128,7 +129,12 @@ class RunWithDevices:
             emulated = filter(self._scenario.hosts.emulates_node, range(len(self._movement)))
             entries["clocks"] = [{"node": host, "method": REFERENCE, "error": 0.0} for host in emulated]
             entries["clocks"] += [
-                {"node": node, "epoch": epoch, "method": clock.method, "error": round(clock.error, 6)}
+                {
+                    "node": node,
+                    "epoch": epoch,
+                    "method": clock.method,
+                    "error": round(clock.error + self._run.clock_error, 6),
+                }
                 for (node, epoch), clock in self._clocks.items()
             ]
         return entries

@@ -1,6 +1,6 @@
-"""The Vagrantfile, as far as it can be checked without Vagrant: its syntax, its settings and its pin.
+"""The Vagrantfile, as far as it can be checked without Vagrant: its syntax and its settings.
 
-tests/system/test_stock_kernel.py runs two of its steps, and bootstrap/test_vagrant_box.py packs its box.
+tests/system/test_stock_kernel.py runs its steps, and bootstrap/test_vagrant_box.py packs its box.
 """
 
 import re
@@ -63,6 +63,9 @@ def test_the_providers_are_configured_and_arm_gets_no_x86_option(platform):
         assert f"vm.provider({provider}).cpus= 2" in said
     assert "vm.provider(qemu).memory= 4G" in said
     assert ("vm.provider(virtualbox).customize modifyvm id --ioapic on" in said) == platform.startswith("x")
+    serial_port = "vm.provider(virtualbox).customize modifyvm id --uart1 0x3F8 4 --uartmode1 file /dev/null"
+    assert (serial_port in said) == platform.startswith("x")
+    assert any(line.endswith("-display none -vga std") for line in said) == platform.startswith("x")
     assert "configure 2" in said
     assert any(line.startswith("vm.box_url= /") for line in said), "without one, Vagrant asks its closed registry"
     architecture = "amd64" if platform.startswith("x") else "arm64"
@@ -72,7 +75,7 @@ def test_the_providers_are_configured_and_arm_gets_no_x86_option(platform):
 
 
 def test_the_scripts_are_valid_shell():
-    assert list(scripts()) == ["packages", "mininet-wifi", "roamcast"]
+    assert list(scripts()) == ["packages", "roamcast"]
     for text in scripts().values():
         done = subprocess.run(["sh", "-n"], input=text, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
@@ -80,11 +83,9 @@ def test_the_scripts_are_valid_shell():
         assert "#{" not in text
 
 
-def test_mininet_wifi_is_pinned_and_only_the_parts_we_use_are_installed():
-    text = scripts()["mininet-wifi"]
-    assert re.search(r"git checkout -q [0-9a-f]{40}$", text, re.MULTILINE)
-    assert "util/install.sh -l\n" in text
-    assert "https://github.com/intrig-unicamp/mininet-wifi" in text
+def test_the_set_up_is_left_to_its_command():
+    assert scripts()["roamcast"].split("\n")[-2].strip() == "roamcast setup mininet"
+    assert not re.search(r"[0-9a-f]{40}|wmediumd", TEXT)
 
 
 def test_generated_folders_are_not_copied_to_the_vm():

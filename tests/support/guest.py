@@ -32,7 +32,7 @@ def require_mininet() -> str:
     """Return the interpreter that has Mininet-WiFi, or skip the test."""
     python, absent = installation.find_python(Path.cwd())
     if "mn_wifi" in absent:
-        pytest.skip("Mininet-WiFi is not installed")
+        pytest.skip("Mininet-WiFi is not installed; `roamcast setup mininet` does that")
     return python
 
 
@@ -45,7 +45,7 @@ def roamcast(folder: Path, *words: object, python: str = CLI[0], **options: Any)
 def ordinary_user(folder: Path) -> dict[str, Any]:
     """Return options for `roamcast` that drop root privileges, if any.
 
-    The unprivileged user gets `folder` and a copy of the guest. If this Python is in root's home directory, the
+    The unprivileged user gets `folder` and a copy of the cache. If this Python is in root's home directory, the
     system's takes its place. Skips the test if that has another version.
     """
     if os.geteuid() != 0:
@@ -61,6 +61,8 @@ def ordinary_user(folder: Path) -> dict[str, Any]:
             pytest.skip("only root can start this Python")
     built = cache.folder()
     shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
+    if (sources := installation.MININET_WIFI.folder().parent).is_dir():
+        shutil.copytree(sources, folder / "roamcast" / sources.name, dirs_exist_ok=True)
     for path in (folder, folder / "roamcast/guest"):
         os.chown(path, NOBODY, NOBODY)
     return {"python": python, "user": NOBODY, "group": NOBODY, "extra_groups": [], "env": variables}

@@ -214,15 +214,16 @@ def test_the_tutorial_works_as_written_and_ordinary_commands_follow(mininet, mac
     assert "delivery ratio" in run_in(root, "user", "./roamcast analyse runs/wifi && rm -r runs")
 
 
-def test_the_vagrant_steps_for_packages_and_roamcast_leave_nothing_for_apt(disk):
+def test_the_vagrant_steps_lead_to_a_run_and_leave_nothing_for_apt(disk):
+    require_mininet()  # the machine has a copy in /opt, so the set-up fetches nothing
     steps = vagrant.scripts()
     with virtual_machine.boot(disk) as machine:
         machine.run('ln -s "$PWD" ~/roamcast')
         machine.run("cat >/tmp/step; sudo sh /tmp/step", steps["packages"])
-        done = machine.attempt("cat >/tmp/step; cd; sh /tmp/step", steps["roamcast"])
-        has_mininet_wifi = machine.attempt("test -d /opt/mininet-wifi").returncode == 0
+        assert "Mininet-WiFi is ready" in machine.run("cat >/tmp/step; cd; sh /tmp/step", steps["roamcast"])
+        report = machine.run("cd; roamcast doctor mininet")
         machine.run("cd; sudo roamcast --version")
-    assert "analysis: ready" in done.stdout
-    assert ("access points in mininet: ready" in done.stdout) == has_mininet_wifi
-    assert "apt install" not in done.stdout
-    assert ("mininet (with sudo): ready" in done.stdout) == (done.returncode == 0) == has_mininet_wifi
+    assert "analysis: ready" in report
+    assert "access points in mininet: ready" in report
+    assert "apt install" not in report
+    assert "mininet (with sudo): ready" in report

@@ -34,7 +34,7 @@ class Port:
         self._ip = addresses.ipv4(host).packed
         with socket.socket(fileno=os.dup(descriptor)) as sock:
             interface, *_, self._own = sock.getsockname()
-        self._is_radio = port.is_radio(interface)
+        self._is_radio = port.is_radio(interface) or interface in context.plan.radio_ports
 
     def to_medium(self, frame: bytes) -> bytes | None:
         """Return a frame from the link as the medium must see it, or None if it is no part of the run."""

@@ -17,8 +17,8 @@ from roamcast.errors import RoamcastError
 from roamcast.util import user_cache
 
 DEBIAN_PACKAGES = {
-    MININET_WIFI: "git ca-certificates",
-    WMEDIUMD: "git ca-certificates make gcc pkg-config libc6-dev libevent-dev libconfig-dev libnl-genl-3-dev",
+    MININET_WIFI.name: "git ca-certificates",
+    WMEDIUMD.name: "git ca-certificates make gcc pkg-config libc6-dev libevent-dev libconfig-dev libnl-genl-3-dev",
 }
 # With Ubuntu's default for _FORTIFY_SOURCE, wmediumd aborts when it reads an error table.
 COMPILER = "gcc -w -U_FORTIFY_SOURCE"

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.cli.commands import doctor
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import cache, packages
+from roamcast.emulation.guest import cache, packages, uml
 from roamcast.emulation.linux import programs
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import installation
@@ -63,7 +63,7 @@ def test_an_old_java_is_reported(tmp_path, monkeypatch):
 def test_doctor_run_and_build_list_the_same_problems(tmp_path):
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 1
-    for fix in ("vagrant up", installation.UPSTREAM, "option -l", "--source"):
+    for fix in ("`roamcast setup mininet`", "--source"):
         assert fix in done.stdout
     of_world = done.stdout.partition("access points in mininet")[0]
     problems = [line.removeprefix("  - ") for line in of_world.splitlines() if line.startswith("  - ")]
@@ -72,7 +72,16 @@ def test_doctor_run_and_build_list_the_same_problems(tmp_path):
     assert run.returncode == build.returncode == 2
     assert not (tmp_path / "runs").exists()
     assert all(problem in run.stderr for problem in problems)
-    assert all(problem in build.stderr for problem in problems if "build the guest once" not in problem)
+    assert all(problem in build.stderr for problem in problems if problem.startswith("the guest needs"))
+
+
+def test_a_run_names_only_the_set_up_for_all_that_is_missing(tmp_path, monkeypatch):
+    monkeypatch.setattr(radio, "_is_loaded", lambda: False)
+    monkeypatch.setattr(uml, "DISK_SPACE", 0)
+    parts, guest = here("run", "chain-5", "--world=mininet", "--no-analysis", cwd=tmp_path).stderr.splitlines()
+    assert parts.startswith("roamcast: world mininet needs Mininet-WiFi, Mininet, wmediumd, iw, ")
+    assert "needs a guest" in guest
+    assert all(line.endswith("; run `roamcast setup mininet`") for line in (parts, guest))
 
 
 def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
@@ -85,12 +94,11 @@ def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
     assert done.returncode == 0, done.stdout
 
 
-def test_one_apt_command_installs_everything_even_before_mininet_wifi_is_there(tmp_path):
+def test_one_apt_command_installs_all_that_the_set_up_does_not(tmp_path):
     output = here(*DOCTOR, cwd=tmp_path).stdout
-    assert "Mininet-WiFi is not installed" in output
+    assert "access points needs hostapd, brctl, iwconfig; run `roamcast setup mininet`" in output
     [command] = [line.split() for line in output.splitlines() if "apt install" in line]
-    assert {"mininet", "iw", "gcc", "hostapd", "bridge-utils", "wireless-tools"} < set(command)
-    assert {"mosquitto", "babeld"} < set(command)
+    assert {"gcc", "mosquitto", "babeld"} < set(command)
     assert len(set(command)) == len(command)
 
 
@@ -156,7 +164,7 @@ def test_without_root_a_built_guest_is_always_used(tmp_path, monkeypatch, unload
     ("script", "fragment"),
     [
         ('case "$*" in *-x*) kill -ABRT $$ ;; esac', "-U_FORTIFY_SOURCE"),
-        ("echo no libconfig >&2; exit 127", "does not start (no libconfig); install it"),
+        ("echo no libconfig >&2; exit 127", "does not start (no libconfig); run `roamcast setup mininet`"),
     ],
 )
 def test_a_wmediumd_that_does_not_start_is_named_before_the_run(tmp_path, installed, script, fragment):
@@ -171,7 +179,8 @@ def test_a_wmediumd_that_does_not_start_is_named_before_the_run(tmp_path, instal
 def test_any_other_import_error_is_quoted(tmp_path):
     install(tmp_path / "lib/mn_wifi/net.py", "raise ValueError('broken')")
     install(tmp_path / "lib/mininet/util.py")
-    assert "cannot import Mininet-WiFi (ValueError: broken)" in here(*DOCTOR, cwd=tmp_path).stdout
+    output = here(*DOCTOR, cwd=tmp_path).stdout
+    assert f"cannot import Mininet-WiFi (ValueError: broken); remove {tmp_path}/lib/mn_wifi, and run" in output
 
 
 def test_another_python_on_the_path_is_used(tmp_path):

@@ -9,7 +9,7 @@ def test_a_failed_build_is_resumed_by_one_process_at_a_time_and_a_finished_one_i
     def build(sources, work, out, step):
         builds.append(sources)
         (out / "linux").write_text("kernel")
-        with pytest.raises(GuestError, match="another `roamcast guest build` is running"):
+        with pytest.raises(GuestError, match="already being built"):
             cache.build(print, print, source)
         if len(builds) == 1:
             raise GuestError("the compiler failed")

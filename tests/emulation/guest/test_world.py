@@ -48,7 +48,7 @@ class Guest(machine.Machine):
     def listen(self, path, target):
         self.sockets.append((path.name, target == path))
 
-    def boot(self, shares, command, memory, date):
+    def boot(self, shares, command, memory, date, ports):
         self.settings = shares, memory
 
     def poll(self):
