@@ -27,5 +27,6 @@ jobs:
           fetch-depth: 0 # for the commits that the docs cite
           persist-credentials: false
       - run: ./roamcast run topologies/park-30.toml
+      - run: ./roamcast setup mininet
       - run: git config --global --add safe.directory "$PWD"
       - run: bash .ci/run

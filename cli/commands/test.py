@@ -208,12 +208,28 @@ def _prepare(tier: Tier) -> str:
     _install_programs(tier.programs)
     if tier.guest:
         guest.build()
+    if tier is TIERS["ci"]:
+        print(_describe_mininet_job(), flush=True)
     if tier.markers is not None:
         return tier.markers
     if not cache.is_built():
         return "not wifi"
     _install_programs(WIFI_PROGRAMS)
     return ""
+
+
+def _describe_mininet_job() -> str:
+    """Say whether tests/system/test_mininet_job.py will run. Its set-up is too slow for every push."""
+    from roamcast.emulation.guest import cache, uml
+    from roamcast.emulation.worlds.mininet import installation
+
+    if installation.missing():
+        remedy = "`./roamcast setup mininet`, which needs GitHub and may take"
+    elif not cache.is_built():
+        remedy = "`./roamcast guest build`, which takes"
+    else:
+        return "Mininet-WiFi: set up, so its job runs beside the simulator's"
+    return f"Mininet-WiFi: NOT TESTED, because it is not set up here. Once run {remedy} {uml.EFFORT}."
 
 
 def _run_static_checks() -> bool:

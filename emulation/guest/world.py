@@ -140,6 +140,7 @@ class GuestRun:
         entries = copy.deepcopy(self._status.manifest)
         if self._interfaces:
             entries["fidelity"].setdefault("notes", []).append(devices.NOTE)
+            entries["fidelity"].pop("expected_processors", None)  # the guest cannot measure its processor's speed
         return entries
 
     def run(self, directory: RunDirectory) -> None:

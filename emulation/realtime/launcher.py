@@ -50,8 +50,8 @@ class RealTimeWorld:
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> RealTimeRun:
         expected = forecast(scenario, movement)
-        # In virtual time, the load only decides how long the run takes. That of another system is unknown.
-        if not virtual.in_guest() and scenario.middleware is None:
+        # The guest cannot measure its processor's speed. The load of another system is unknown.
+        if not virtual.has_guest_kernel() and scenario.middleware is None:
             notify(str(expected))
         if warning := _arp_table_warning(scenario):
             notify(warning)

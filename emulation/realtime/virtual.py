@@ -14,8 +14,13 @@ NOTE = (
 
 
 def in_guest() -> bool:
-    """Return whether this process runs in the guest."""
+    """Return whether this process runs in the guest, in virtual time."""
     return VARIABLE in os.environ
+
+
+def has_guest_kernel() -> bool:
+    """Like `in_guest`, but also true in a guest that keeps real time for a run's real devices."""
+    return SHARES in os.environ
 
 
 def discards(path: Path) -> bool:
