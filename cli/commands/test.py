@@ -224,12 +224,12 @@ def _describe_mininet_job() -> str:
     from roamcast.emulation.worlds.mininet import installation
 
     if installation.missing():
-        remedy = "`./roamcast setup mininet`, which needs GitHub and may take"
+        remedy = "`./roamcast setup mininet` needs GitHub and"
     elif not cache.is_built():
-        remedy = "`./roamcast guest build`, which takes"
+        remedy = "`./roamcast guest build` needs"
     else:
         return "Mininet-WiFi: set up, so its job runs beside the simulator's"
-    return f"Mininet-WiFi: NOT TESTED, because it is not set up here. Once run {remedy} {uml.EFFORT}."
+    return f"Mininet-WiFi: NOT TESTED, because it is not set up here. {remedy} {uml.EFFORT}."
 
 
 def _run_static_checks() -> bool:

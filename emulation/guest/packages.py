@@ -37,7 +37,9 @@ class Package(NamedTuple):
 
 def candidate(name: str) -> Package | None:
     """Return the version of a package that apt would install, with the checksum from apt's signed index, or None."""
-    match = re.match(r"'(http\S+)' (\S+) (\d+) SHA256:(\w+)", _apt("download", "--print-uris", name))
+    # apt takes an unknown name for a pattern, and would offer linux-source-6.12 for linux-source-6.1.
+    line = rf"'(http\S+)' ({re.escape(name)}_\S+) (\d+) SHA256:(\w+)"
+    match = re.match(line, _apt("download", "--print-uris", name))
     return Package(match[2], int(match[3]), match[4], (match[1],)) if match else None
 
 

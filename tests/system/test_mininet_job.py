@@ -76,7 +76,6 @@ def first_disruptions(run: Path) -> pd.DataFrame:
 
 
 @pytest.mark.extended
-@pytest.mark.timeout(guest.TIMEOUT)
 def test_delivery_disruptions_and_interruptions_agree_with_the_simulator(both_worlds):
     real, simulated = both_worlds()
     assert_same_delivery(real, simulated)

@@ -204,10 +204,9 @@ def test_the_tutorial_works_as_written_and_ordinary_commands_follow(mininet, mac
                 assert machine.run("find . -user root") == ""
                 machine.fetch("runs", root / CHECKOUT)
                 continue
-            if " doctor " in line or " trace " in line:
+            if " trace " in line:
                 machine.run(line)
-            if " doctor " not in line:
-                outputs.append(run_in(root, "user", line))
+            outputs.append(run_in(root, "user", line))
     *_, worlds, rates = outputs
     assert len(re.findall(r"(?m)^(mininet|sim) +(1\.0|0\.9)", worlds)) == 2
     assert re.search(r"dbm +frames +mbit_per_s\n *-\d+ +\d+", rates)

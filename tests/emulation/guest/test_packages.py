@@ -87,6 +87,14 @@ def test_the_download_is_the_current_apt_source_or_else_the_pinned_one(monkeypat
     assert "--source FILE" in uml.missing_source(None)[0]
 
 
+def test_a_later_series_whose_name_begins_alike_is_not_taken(monkeypatch):
+    """This is what apt answers on Debian 13."""
+    name = "linux-source-6.12_6.12.117-1_all.deb"
+    monkeypatch.setattr(packages, "_apt", lambda *_: f"'http://mirror/{name}' {name} 7 SHA256:ab")
+    assert packages.candidate("linux-source-6.1") is None
+    assert packages.candidate("linux-source-6.12").name == name
+
+
 @pytest.mark.skipif(not packages.DEBIAN_TEMPLATE.exists(), reason="needs the package python-apt-common")
 def test_without_a_debian_source_in_apt_the_download_comes_from_debians_archive(monkeypatch):
     monkeypatch.setattr(packages, "_apt", lambda verb, *_: "http://mirror/ubuntu/" if verb == "indextargets" else "")

@@ -29,7 +29,7 @@ x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs
 @pytest.fixture(autouse=True)
 def empty_cache(tmp_path, monkeypatch):
     """Nothing is built, and the kernel's source is out of reach."""
-    monkeypatch.setattr(packages, "_apt", lambda *_: "'http://127.0.0.1:1/source.deb' source.deb 9 SHA256:00")
+    monkeypatch.setattr(packages, "_apt", lambda *_: "'http://127.0.0.1:1/a' linux-source-6.1_1.deb 9 SHA256:00")
     monkeypatch.setattr(installation, "missing", list)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
