@@ -10,7 +10,6 @@ import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-import roamcast
 from roamcast.cli.bootstrap import debian
 from roamcast.cli.commands import doctor, guest
 from roamcast.cli.console import info
@@ -145,6 +144,8 @@ def _announce(plan: Plan, linux: Path | None) -> None:
 
 def _try_run(needs_sudo: bool) -> tuple[int, int]:
     """Run TRIAL, and return the numbers of delivered and published events. Raises UserError unless some arrived."""
+    import roamcast
+
     folder = Path(tempfile.mkdtemp(prefix="roamcast-setup-"))
     (folder / "trial.toml").write_text(TRIAL)
     out = folder / "run"

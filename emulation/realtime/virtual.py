@@ -20,7 +20,7 @@ def in_guest() -> bool:
 
 def has_guest_kernel() -> bool:
     """Like `in_guest`, but also true in a guest that keeps real time for a run's real devices."""
-    return SHARES in os.environ
+    return in_guest() or SHARES in os.environ
 
 
 def discards(path: Path) -> bool:

@@ -57,6 +57,15 @@ def test_a_guest_boots_at_its_date_with_a_read_only_root_and_the_same_words_each
     assert (setup.shares, setup.job, setup.folder) == ([tmp_path / "share"], ["job"], os.getcwd())
 
 
+def test_a_guest_with_ports_has_an_interface_for_each_and_real_time(guest, tmp_path):
+    ports = [SimpleNamespace(fileno=lambda n=n: n, getsockname=lambda n=n: ("eth", bytes([n] * 6))) for n in (8, 10)]
+    guest.boot([], None, 512, 0, ports)
+    words = guest._process.command
+    assert "vec1:transport=fd,fd=10,vec=0,mac=0a:0a:0a:0a:0a:0a" in words
+    assert "time-travel" not in " ".join(words)
+    assert not pickle.loads((tmp_path / "setup").read_bytes()).is_virtual
+
+
 def test_a_paced_guest_is_paused_while_it_is_ahead_but_never_for_long(guest):
     assert (guest.booted, guest.advance(0.25, 10), guest.booted) == (False, [], True)
     guest.paced = True

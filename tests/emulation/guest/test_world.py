@@ -130,3 +130,13 @@ def test_the_job_reports_each_second_keeps_a_request_to_stop_and_ends_with_its_e
     updates = list(Mailbox(tmp_path, "updates").received())
     assert [(type(one), one.now) for one in updates[:2]] == [(job.Status, 1), (Progress, 1)]
     assert (stopping, updates[-1].now, str(updates[-1].error)) == ([False, True, True], 3, "why")
+
+
+def test_a_real_device_is_refused_only_if_virtual_time_was_asked_for(monkeypatch):
+    monkeypatch.setattr(cache, "is_built", lambda: True)
+    monkeypatch.setattr(radio, "load_module", lambda: "no module")
+    scenario = chain({"run.world": "hwsim", "hosts.1": {"interface": "nowhere0"}})
+    with pytest.raises(WorldError, match="behind nowhere0 cannot keep virtual time"):
+        world.choose("hwsim", virtual_time=True).check(scenario)
+    with pytest.raises(WorldError, match="^host 1: there is no interface nowhere0"):
+        world.choose("hwsim", virtual_time=False).check(scenario)

@@ -26,6 +26,7 @@ class EmulatedRun:
     def __init__(self):
         self.stopping = self.begun = False
         self.device_macs, self.device_channels, self.ports = {}, {}, {}
+        self.clock_error = 0.25
         self.during = lambda: None
 
     def now(self):
@@ -124,6 +125,7 @@ def test_each_device_is_prepared_started_on_its_own_clock_collected_and_released
     assert (manifest["fidelity"]["valid"], manifest["workload"]) == (True, {"published": 14, "delivered": 24})
     clocks = [(clock["node"], clock.get("epoch"), clock["method"] == "ssh") for clock in manifest["clocks"]]
     assert clocks == [(0, None, False), (1, 100, True), (2, 100, True)]
+    assert all(clock["error"] > 0.25 for clock in manifest["clocks"][1:])  # as if a guest had added that
 
 
 @pytest.mark.parametrize(

@@ -28,10 +28,10 @@ def arp(destination, source, sender=2, target=0):
 def open_port(monkeypatch):
     """Return the port of host 2 and the table of stations. A packet socket needs root."""
 
-    def open_port(is_radio, is_started):
+    def open_port(is_radio, is_started, radio_ports=()):
         device_macs = {2: DEVICE} if is_started else {}
         stations = Stations(3, {2: "eth1"}, device_macs)
-        plan = SimpleNamespace(hosts=3, device_macs=device_macs)
+        plan = SimpleNamespace(hosts=3, device_macs=device_macs, radio_ports=radio_ports)
         context = SimpleNamespace(plan=plan, stations=stations, scheduler=SimpleNamespace(now=lambda: 7.5))
         monkeypatch.setattr(ports.port, "is_radio", lambda interface: is_radio)
         return ports.Port(context, 2, 0), stations
@@ -79,3 +79,8 @@ def test_a_radio_speaks_for_all_hosts_and_tells_them_apart_by_their_ipv4_address
     assert [port.to_medium(udp(OWN, DEVICE, target=host)) for host in (-1, 3)] == [None, None]
     assert port.to_device(arp(source, mac(1))) == arp(DEVICE, OWN)
     assert port.to_device(udp(ALL, mac(1))) == udp(ALL, OWN)
+
+
+def test_in_the_guest_a_port_that_is_a_radio_outside_speaks_with_that_radios_address(open_port):
+    port, _ = open_port(is_radio=False, is_started=True, radio_ports={"eth1"})
+    assert port.to_device(udp(mac(2), mac(0)))[:12] == DEVICE + OWN
