@@ -8,6 +8,7 @@ from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.endpoint import Decode
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
+from roamcast.node.core.link.unicast.relay import urgent_timeout
 from roamcast.node.core.roaming.broker_selection import BrokerSelector
 from roamcast.node.core.roaming.device import BaseDevice
 from roamcast.node.environment import Environment
@@ -17,7 +18,8 @@ from roamcast.node.layers.durable.participant import DurableParticipant, Message
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.layers.signatures import Signatures
-from roamcast.node.types import Epoch, NodeId
+from roamcast.node.layers.stalls import StallDetection
+from roamcast.node.types import Epoch, LinkId, NodeId
 
 STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
 STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
@@ -43,7 +45,7 @@ class Device(BaseDevice):
         self.durable = DurableParticipant(
             self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
         )
-        self.install(EvictionNotices(self.clients), self.durable, self.signatures)
+        self.install(self._create_stall_detection(), EvictionNotices(self.clients), self.durable, self.signatures)
 
     @property
     def brokers(self) -> BrokerSelector:
@@ -55,6 +57,14 @@ class Device(BaseDevice):
         if self.signatures is None:
             raise ValueError("this node started without signatures; start it again to turn them on")
         self.signatures.set_keys(signing)
+
+    def _create_stall_detection(self) -> StallDetection | None:
+        if not self.config.is_active("stall_detection"):
+            return None
+        return StallDetection(self.endpoint, self._selector, self._monitor, lambda link: True, self._link_stalled)
+
+    def _link_stalled(self, link: LinkId) -> None:
+        self._keepalive.on_stall(urgent_timeout(self.config.base_rate, self._monitor))
 
     def _send_durable(self, message: Message) -> bool:
         """Return True, because only the broker knows whether it has a route."""

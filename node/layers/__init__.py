@@ -1,6 +1,7 @@
 """Our additions to the papers. Each is a `Layer` (core/base/layer.py), and broker/broker.py lists them.
 
     backfill/          resends the events that subscribers have missed while a tree link was broken
+    stalls             notices a broken link by the events that stop flowing
     overhearing        delivers an event that the radio has heard, if the tree is slow to bring it
     carry/             carries events to where no path leads, and keeps retained values
     durable/           brings a subscriber every event, in order, from the publisher's log

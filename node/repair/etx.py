@@ -18,6 +18,7 @@ LOADED_POOR_COST = 13  # likewise while other traffic can destroy three beacons 
 SWITCH_GAIN = 3  # the factor by which that link must be cheaper
 SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
 MAX_REQUESTS = 128  # whose forwarded replies are remembered
+REPEAT_WAIT = 0.025  # s without a reply, after which the first broadcast is repeated
 BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
 
 type ReplyRank = tuple[bool, int]  # a sort key, like the start of a `Rank`
@@ -32,10 +33,11 @@ class EtxRepair(MaodvRepair):
     """Overrides the steps of `MaodvRepair` that differ."""
 
     joins_locally = True
+    reply_window = 0.012  # s; less than in the paper's repair, because no request travels up the other tree
 
     def __init__(self) -> None:
         super().__init__()
-        self.asked = 0  # likely parents
+        self.awaited = 0  # replies of likely parents
         self.forwarded: BoundedDict[tuple[int, int], list[ReplyRank]] = BoundedDict(MAX_REQUESTS)  # best first
 
     def merge_cost(self, neighbor: int) -> int:
@@ -68,12 +70,19 @@ class EtxRepair(MaodvRepair):
         if not likely:
             self.next_attempt(search)
             return
-        self.asked = len(likely)
+        self.awaited = len(likely)
         search.send_request(likely)
         self.select_after(search, self.parameters.request_wait / 2 * self.slowdown())
 
     def broadcast_request(self, search: Search) -> None:
         search.broadcast_request()
+        if search.attempt == 1:
+            self.call_later(REPEAT_WAIT * self.slowdown(), lambda: self.repeat_request(search))
+
+    def repeat_request(self, search: Search) -> None:
+        """Broadcast again if nobody has replied. The old parent's retries often destroy a request."""
+        if search.attempt == 1 and not search.candidates and not self.joins and not self.is_channel_busy():
+            search.broadcast_request()
 
     # ---- step 2: reply
     def should_forward_reply(self, request_id: tuple[int, int], candidate: Candidate) -> bool:
@@ -85,12 +94,20 @@ class EtxRepair(MaodvRepair):
 
     def on_candidate(self, search: Search, candidate: Candidate) -> None:
         asks_likely_parents = search.attempt == 0
-        if asks_likely_parents and candidate.seeking:  # the broadcast may still find a tree with a leader
+        if not (asks_likely_parents and candidate.seeking):  # the broadcast may still find a tree with a leader
+            super().on_candidate(search, candidate)
+        if self.joins:
             return
-        super().on_candidate(search, candidate)
-        have_all_replied = asks_likely_parents and len(search.candidates) == self.asked
-        if have_all_replied and not self.joins:
-            self.select_after(search, 0.0)
+        if asks_likely_parents:
+            self.awaited -= 1
+            if not self.awaited:
+                self.select_after(search, 0.0)
+        elif self.has_lost_same_leader(search, candidate):
+            self.select_after(search, self.reply_window)
+
+    def has_lost_same_leader(self, search: Search, candidate: Candidate) -> bool:
+        """Return whether the first reply suggests that the leader itself has gone, so that waiting is useless."""
+        return candidate.seeking and search.old_depth == 1 and len(search.candidates) == 1
 
     # ---- step 3: selection
     def rank(self, search: Search, candidate: Candidate) -> Rank:

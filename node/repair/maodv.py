@@ -19,7 +19,6 @@ Differences from the paper:
 from roamcast.node.repair import Candidate, Repair, RouteRequest, Search
 
 JOINS_PER_ATTEMPT = 4
-REPLY_WINDOW = 0.03  # s from the first reply to the selection
 MAX_WAIT_FACTOR = 1.2  # an attempt's wait is stretched at random by up to this factor
 IN_OLD_TREE, IN_OTHER_TREE, LEADERLESS = range(3)  # the groups of candidates, best first
 
@@ -28,6 +27,8 @@ type Rank = tuple[int, int, int, tuple[int, ...]]  # a sort key, which is lowest
 
 class MaodvRepair(Repair):
     """Searches from the whole subtree, and joins the node nearest to the former parent."""
+
+    reply_window = 0.03  # s from the first reply to the selection
 
     def __init__(self) -> None:
         self.heard_higher_orphan = False  # in this search
@@ -93,7 +94,7 @@ class MaodvRepair(Repair):
             return
         self.found_leader = True
         if not self.joins:
-            self.select_after(search, REPLY_WINDOW)
+            self.select_after(search, self.reply_window)
 
     # ---- step 3: selection
     def select_after(self, search: Search, delay: float) -> None:

@@ -38,6 +38,7 @@ LIMITS: Mapping[str, Limit] = {
     "event_rejected_records": Limit(total=Rate(256, 1)),
     # Link layer
     "relay_retries": Limit(total=Rate(4, 4)),  # to unresponsive neighbors
+    "stall_notices": Limit(total=Rate(8, 1)),  # repeated for neighbors
     "unknown_sender_replies": Limit(total=Rate(16, 8)),
     # Overlay. In a dense cell, a response to a broadcast costs several tokens.
     "route_requests": Limit(per_neighbor=Rate(64, 8)),

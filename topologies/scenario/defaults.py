@@ -27,7 +27,13 @@ from roamcast.topologies.scenario.errors import (
     options_hint,
     show,
 )
-from roamcast.topologies.scenario.groups import add_hosts, name_trace_members, names_beside_trace, subtables
+from roamcast.topologies.scenario.groups import (
+    add_hosts,
+    expand_roaming_groups,
+    name_trace_members,
+    names_beside_trace,
+    subtables,
+)
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import link_table
 from roamcast.topologies.scenario.schema.mobility import kind_of
@@ -83,6 +89,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     _complete_window(run)
     link_problems = _complete_from_links(path, tables)
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
+    expand_roaming_groups(workload, _table(tables, "hosts"), tables.get("groups"))
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
     if group_problems:
         problems += group_problems

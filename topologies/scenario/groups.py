@@ -71,6 +71,20 @@ def name_trace_members(hosts: Table, name: str, group: Table, trace_names: Seque
     group["hosts"] = members
 
 
+def expand_roaming_groups(workload: Table, hosts: Table, groups: object) -> None:
+    """Replace each group's name in an unvalidated `roam` by its members. A host with the same name takes precedence."""
+    roam = workload.get("roam")
+    names = hosts.get("names", [])
+    if not isinstance(roam, (str, list)) or not isinstance(names, list):
+        return  # the schema reports these
+    members = {name: group.get("hosts") for name, group in subtables(groups).items() if name not in names}
+    expanded: list[object] = []
+    for item in [roam] if isinstance(roam, str) else roam:
+        group = members.get(item) if isinstance(item, str) else None
+        expanded += group if isinstance(group, list) else [item]
+    workload["roam"] = expanded
+
+
 def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> list[str]:
     """Return a trace's names, with the ids of fixed hosts inserted if `count` exceeds the size of the trace."""
     names = list(trace_names)

@@ -134,8 +134,13 @@ class _Direct:
         failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int | None = None,
+        may_delay_ack: bool = False,
+        is_urgent: bool = False,
     ) -> None:
         self._world.send_directly(self._node, to, message)
+
+    def abandon(self, neighbor: NodeId) -> None:
+        """Do nothing, because no message is ever repeated."""
 
     def is_busy(self) -> bool:
         return False

@@ -88,6 +88,16 @@ class Radio(Broadcaster):
         """Send these messages in one datagram to one radio neighbor."""
         raise NotImplementedError
 
+    def send_once(self, destination: NodeId, message: wire.Message) -> None:
+        """Send a message to one radio neighbor without the radio's retries, which would hold up all other frames.
+
+        That takes a broadcast, so it is an ordinary unicast with `multicast = false`.
+        """
+        if self.config.multicast:
+            self.broadcast(message, wire.Addressed(destination, True))
+        else:
+            self.unicast(destination, message)
+
     def try_unicast_with_feedback(
         self, destination: NodeId, message: wire.Message, on_failure: Callable[[SendFailure], None]
     ) -> bool:
@@ -132,6 +142,14 @@ class Neighborhood(Component):
         """Return whether many of the node's latest beacons are missing. The ETX can take longer to show this."""
         return False
 
+    def has_stalled(self, node: NodeId) -> bool:
+        """Return whether the node's present silence holds up events."""
+        return False
+
+    def has_just_arrived(self) -> bool:
+        """Return whether this node has just started among established neighbors, which have all greeted it at once."""
+        return False
+
     def hears_other_tree(self) -> bool:
         """Return whether a lasting one-way link leads here from another tree, so that the two cannot merge."""
         return False
@@ -145,8 +163,13 @@ class HopRelay(Protocol):
         failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int | None = None,
+        may_delay_ack: bool = False,
+        is_urgent: bool = False,
     ) -> None:
         """Send a message to a radio neighbor outside the channels, until it is acknowledged (link/unicast/relay.py)."""
+
+    def abandon(self, neighbor: NodeId) -> None:
+        """Fail all messages in flight to this neighbor."""
 
     def was_quiet(self) -> bool:
         """Return whether there has been too little traffic lately to explain lost beacons."""

@@ -47,6 +47,17 @@ class Layer(Component):
         """Return False to drop a received event, or a message that wraps one, before anything else sees it."""
         return True
 
+    # ---- the channels of tree links, sessions and contacts
+    def asks_for_ack(self, link: LinkId) -> bool:
+        """Called before an event is first sent in one DATA. Return whether the peer should acknowledge it at once."""
+        return False
+
+    def data_received(self, link: LinkId) -> None:
+        """Called for each segment that a channel receives."""
+
+    def channel_closed(self, link: LinkId) -> None:
+        """Called when a channel has been closed."""
+
     # ---- the routing
     def routed(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         """Called for each event that is new to the routing, under any strategy."""

@@ -1,6 +1,7 @@
 """Airtime estimates for IEEE 802.11. Rates are in bit/s."""
 
 import math
+from functools import cache
 from typing import Final
 
 from roamcast.node import wire
@@ -45,6 +46,14 @@ def unicast_cost(size: int, base_rate: float, data_rate: float) -> float:
 def broadcast_cost(size: int, base_rate: float) -> float:
     """Return the airtime (s) of a broadcast of `size` bytes."""
     return (DSSS_CONTENTION if base_rate in DSSS else CONTENTION) + _frame_time(size + OVERHEAD_BYTES, base_rate)
+
+
+@cache
+def failure_time(base_rate: float, tries: int) -> float:
+    """Return the mean time (s) for which a radio backs off between this many tries of a unicast. Other frames wait."""
+    phy = STANDARDS["802.11b" if base_rate in DSSS else "802.11a"]
+    slots = sum([phy.contention_window(failures) for failures in range(tries)])
+    return slots / 2 * phy.slot
 
 
 def transfer_cost(size: int, base_rate: float, data_rate: float) -> float:

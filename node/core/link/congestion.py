@@ -114,6 +114,8 @@ class CongestionMonitor:
         self.reported_load = 0.0  # share of the time that this node and its neighbors take (channel_load.py)
         self._smoothed = 0.0
         self._sampled_at = -math.inf
+        self.base_round_trip = MAX_SAMPLE  # the shortest of late, which outlasts a pause in the samples
+        self._base_sampled_at = -math.inf
         self._host_delay = math.inf  # the least by which a round trip has lately exceeded its nominal airtime
         self._host_delay_at = -math.inf
         self._nominal_time = 0.0  # of the recent unicasts, with exponential decay
@@ -149,6 +151,12 @@ class CongestionMonitor:
         smoothed = self.round_trip(now)
         self._smoothed = smoothed + (clamp(round_trip, 0.0, MAX_SAMPLE) - smoothed) / 8
         self._sampled_at = now
+
+    def sample_first_try(self, round_trip: float, now: float) -> None:
+        """Note a round trip that no retransmission has made ambiguous."""
+        if round_trip <= self.base_round_trip or now - self._base_sampled_at > HOST_DELAY_MEMORY:
+            self.base_round_trip = clamp(round_trip, 0.0, MAX_SAMPLE)
+            self._base_sampled_at = now
 
     def sample_unicast(self, nominal: float, round_trip: float, now: float) -> None:
         """Compare the round trip of unicasts with their airtime at the nominal rate. A timeout is infinite."""

@@ -196,6 +196,12 @@ class BrokerSelector(Neighborhood):
         now = self._env.now()
         return any(other.has_answered(now) for other in self._eligible(now, exclude=node))
 
+    def is_unproven(self, node: NodeId) -> bool:
+        """Return whether an answer to a solicitation would make the broker eligible."""
+        candidate = self._candidates[node]
+        now = self._env.now()
+        return now >= candidate.avoid_until and not self._is_eligible(candidate, now)
+
     def heard_at(self, node: NodeId) -> float:
         """Return the arrival time (s) of the broker's latest datagram, or minus infinity."""
         candidate = self._candidates.get(node)

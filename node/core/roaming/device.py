@@ -117,7 +117,7 @@ class BaseDevice(Node):
         self.local = self.endpoint.local
         self._token = token
         self._suspended = False  # from `move_out` until `move_in`
-        monitor = CongestionMonitor(self.endpoint.config.data_rate)
+        self._monitor = monitor = CongestionMonitor(self.endpoint.config.data_rate)
         self.load = load = ChannelLoad(self.endpoint, Neighborhood(), monitor)
         self.links = ChannelManager(self.endpoint, Neighborhood(), self, monitor)
         self.uplink = Uplink(self.endpoint, self.links, self)
@@ -153,9 +153,9 @@ class BaseDevice(Node):
         self._hop_handlers: HopHandlers = {
             **self.links.hop_handlers,
             **load.hop_handlers,
-            wire.Hello: self._selector.on_hello,
-            wire.News: self._selector.on_short_beacon,
-            wire.Beat: self._selector.on_short_beacon,
+            wire.Hello: self._on_beacon,
+            wire.News: self._on_beacon,
+            wire.Beat: self._on_beacon,
             wire.Available: self._on_available,
             wire.StrategyControl: self.parts.overheard,
             wire.Attached: self._on_attached,
@@ -337,6 +337,20 @@ class BaseDevice(Node):
                 self.selection.on_broker_check(attachment.broker.node)
                 self._keepalive.poll()
         self._attach_to_best()
+
+    def _on_beacon(self, sender: Peer, beacon: wire.Hello | wire.News | wire.Beat) -> None:
+        """Count a beacon. Without a broker, ask its sender to answer, since the contact may be brief."""
+        if isinstance(beacon, wire.Hello):
+            self._selector.on_hello(sender, beacon)
+        else:
+            self._selector.on_short_beacon(sender, beacon)
+        if self._attachment is None and self._selector.is_unproven(sender.node) and self.config.is_active("greetings"):
+            self._search()
+
+    def _search(self) -> None:
+        """Ask for brokers, unless the device is suspended or has one to try."""
+        if self._attachment is None and not self._suspended and not self._selector.eligible():
+            self._solicitor.start()
 
     def _on_overheard_solicit(self) -> None:
         self._solicitor.overheard()
@@ -528,6 +542,7 @@ class BaseDevice(Node):
         if self._attachment is not None:
             self._leave(self._attachment, Phase.CLOSED, "unanswered")
         self._attach_to_best()
+        self._search()  # the answers to an earlier search may have expired while the device kept probing
 
     def _announce_move(self, attachment: Attachment, reason: str) -> None:
         """moveOut: ask the broker to buffer events, and wait briefly for its confirmation."""

@@ -1,6 +1,6 @@
 """The keepalive between a device and its broker: ALIVE, answered by SERVED.
 
-The device probes periodically, and at once when a beacon is missing, data goes unanswered or its link has come up. It
+The device probes periodically, and at once when a beacon is missing, events stall or its link has come up. It
 retries until the silence is too unlikely for a broker in range, given the measured beacon loss.
 
 While it retries, the device asks other brokers to answer (solicitation.py). A needless move loses no event, so with
@@ -95,6 +95,7 @@ class Keepalive:
         self._tries = 0
         self._probing_since = 0.0
         self._follows_link_up = False  # the current probe does
+        self._urgent_timeout: float | None = None  # s for each try, if events have stalled
         self._jitter = 0.0  # s after a beacon's deadline
 
     def start(self, broker: Peer, link_token: int) -> None:
@@ -129,6 +130,14 @@ class Keepalive:
         if heard_at < sent_at and not self._load.is_saturated():
             self._probe()
 
+    def on_stall(self, timeout: float) -> None:
+        """Probe in haste, because events have stopped flowing. Each try waits for `timeout` seconds."""
+        if self._phase is Phase.WAITING and not self._load.is_saturated():
+            self._solicitor.start()
+            self._probe(urgent_timeout=timeout)
+        elif self._phase is Phase.PROBING:
+            self._urgent_timeout = timeout
+
     def on_link_up(self) -> None:
         """Probe anew, because earlier tries may not have left the device."""
         if self._target is not None:
@@ -156,8 +165,9 @@ class Keepalive:
         delay = ALIVE_BEACONS * self._config.hello_interval * self._env.random.uniform(0.9, 1.1)
         self._timer = self._env.call_later(delay, self._probe)
 
-    def _probe(self, follows_link_up: bool = False) -> None:
+    def _probe(self, follows_link_up: bool = False, urgent_timeout: float | None = None) -> None:
         self._enter(Phase.PROBING)
+        self._urgent_timeout = urgent_timeout
         self._follows_link_up = follows_link_up
         self._tries = 0
         self._probing_since = self._env.now()
@@ -169,16 +179,26 @@ class Keepalive:
         if self._should_move(broker.node) or self._is_unreachable(broker.node):
             self._give_up(broker.node)
             return
-        stage = min(self._tries, len(ACK_TIMEOUTS) - 1)  # the last timeout repeats
-        timeout = ACK_TIMEOUTS[stage] * self._env.random.uniform(0.85, 1.15)
+        timeout = self._timeout() * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(timeout, self._send_alive)
         is_suspected = self._tries == 2 and self._is_silent(broker.node)
         if is_suspected and not self._load.is_saturated():
             self._solicitor.start()  # first, because the radio's retries of ALIVE would hold it up
-        self._endpoint.unicast(broker.node, wire.Alive(link_token, self._digest()))
+        alive = wire.Alive(link_token, self._digest())
+        if self._urgent_timeout is not None and 1 < self._tries <= MAX_PROBES:
+            self._endpoint.send_once(broker.node, alive)
+        else:
+            self._endpoint.unicast(broker.node, alive)
         if is_suspected:
             self._on_suspected(broker.node)
+
+    def _timeout(self) -> float:
+        """Return how long (s) the next try waits for its answer."""
+        if self._urgent_timeout is not None and self._tries < MAX_PROBES:
+            return self._urgent_timeout
+        stage = min(self._tries, len(ACK_TIMEOUTS) - 1)  # the last timeout repeats
+        return ACK_TIMEOUTS[stage]
 
     def _move_if_silent(self) -> None:
         if self._phase is not Phase.PROBING or self._target is None:
@@ -198,9 +218,10 @@ class Keepalive:
             return False
         if self._follows_link_up:
             return self._env.now() - self._probing_since >= WAIT_AFTER_LINK_UP - 1e-9
-        if self._tries < TRIES_WITH_ALTERNATIVE:
+        tries = self._tries if self._urgent_timeout is None else self._tries + 1  # a stall counts as one
+        if tries < TRIES_WITH_ALTERNATIVE:
             return False
-        probability = self._selector.silence_probability(node, self._tries)
+        probability = self._selector.silence_probability(node, tries)
         return probability <= NEEDLESS_MOVE_PROBABILITY and not self._load.is_saturated()
 
     def _is_silent(self, node: NodeId) -> bool:

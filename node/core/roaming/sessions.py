@@ -489,7 +489,8 @@ class Sessions(Component):
         link = session.link
         self._close_channel(session)
         if link is not None and reason != "left":
-            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
+            # The device has probably gone, and the radio's retries would hold up the handover of its events.
+            self._endpoint.send_once(session.device, wire.Reset(link.link_token))
         self._unsubscribe(session, list(session.filters))
         del self.by_device[session.device], self.hops[session.hop]
         self.handoffs.cancel(session)

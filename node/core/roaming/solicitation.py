@@ -21,7 +21,8 @@ from roamcast.node.types import Peer
 # A device waits this many seconds after each SOLICIT of a search.
 PAUSES = (0.04, 0.08, 0.16, 0.32, 0.64)
 # In a new cell, the search begins with a shorter pause: with a key, the first SOLICIT only starts the handshakes.
-PAUSES_IN_NEW_CELL = (0.01, *PAUSES)
+# It also lasts longer, because the carrier can come a second or two before the cell passes frames.
+PAUSES_IN_NEW_CELL = (0.01, *PAUSES, 1.28, 2.56, 5.12)
 # A device does not ask within this many seconds after another device, whose answers it will hear too.
 HOLD_OFF = 0.05
 # The answers are spread over this many seconds per broker in the neighborhood, which is a few frames at 1 Mbit/s.

@@ -6,11 +6,12 @@ from roamcast.node import wire
 from roamcast.node.core.overlay.maodv import discovery
 from roamcast.node.core.overlay.maodv.state import TreeState
 from roamcast.node.repair import Candidate, maodv
-from roamcast.node.repair.etx import BUSY_BACKOFF
+from roamcast.node.repair.etx import BUSY_BACKOFF, EtxRepair
 from roamcast.node.types import Peer
 from tests.node.support.overlay.lone_tree import CHILD, HIGH, LEADER, LOCAL, PARENT, LoneTree
 
 FIRST_WAIT = 0.165  # s for the replies to the first broadcast; each further attempt waits twice as long
+REPLY_WINDOW = EtxRepair.reply_window
 UNANSWERED = ("elected", 3, 1.155)
 
 
@@ -44,14 +45,14 @@ def test_each_repair_joins_its_own_best_candidate_and_names_its_own_lost_link(se
         node.run(0.01)
         reply(node, request, best)
         join, waited = node.wait_for(wire.Join)
-        assert waited == pytest.approx(maodv.REPLY_WINDOW - 0.01)
+        assert waited == pytest.approx(node.tree.repair.reply_window - 0.01)
         assert (join.route, join.reconfiguration_id) == ((LOCAL, best), lost)
         assert join.path == (LOCAL, best, LEADER, PARENT)
         new = node.grant(join)
         assert node.tree.links[node.tree.parent] == new
         node.run(2)
         assert node.recorded("repair_started") == [{"reconfiguration_id": str(lost), "cause": "repair"}]
-        assert node.endings() == [("joined", 1, maodv.REPLY_WINDOW)]
+        assert node.endings() == [("joined", 1, node.tree.repair.reply_window)]
         assert not node.take(wire.Join) + node.take(wire.Rreq)
 
 
@@ -64,11 +65,11 @@ def test_each_unanswered_repair_makes_all_attempts_with_new_request_numbers():
         node.run(30)
         requests = [request for _, request in node.take(wire.Rreq)]
         numbers |= {request.request for request in requests}
-        assert [request.attempt for request in requests] == [1, 2, 3]
+        assert [request.attempt for request in requests] == [1, 1, 2, 3]
         assert node.endings() == [UNANSWERED]
         assert node.listener == [("lost", lost), ("abandoned", lost)]
         assert node.tree.state is TreeState.LEADER
-    assert len(numbers) == 6
+    assert len(numbers) == 8
 
 
 def test_a_reply_to_the_previous_repair_is_late_but_one_to_the_previous_attempt_is_not():
@@ -133,7 +134,7 @@ def test_silent_likely_parents_are_followed_by_a_broadcast_whose_first_reply_sho
         request, waited = node.wait_for(wire.Rreq)
         assert (request.attempt, waited) == (1, node.config.request_wait / 2)
         reply(node, request, 3)
-        assert node.wait_for(wire.Join)[1] == maodv.REPLY_WINDOW
+        assert node.wait_for(wire.Join)[1] == REPLY_WINDOW
 
 
 def test_each_attempt_has_its_own_candidates_and_its_own_share_of_joins():
@@ -145,11 +146,11 @@ def test_each_attempt_has_its_own_candidates_and_its_own_share_of_joins():
                 reply(node, request, far_end)
             for number, far_end in enumerate(far_ends[: maodv.JOINS_PER_ATTEMPT]):
                 join, waited = node.wait_for(wire.Join)
-                assert (join.route[1], waited) == (far_end, 0 if number else maodv.REPLY_WINDOW)
+                assert (join.route[1], waited) == (far_end, 0 if number else REPLY_WINDOW)
                 node.refuse(join, "met")
             if request.attempt < 3:
                 request, _ = node.wait_for(wire.Rreq, within=0)
-        assert node.endings() == [("elected", 3, 0.09)]
+        assert node.endings() == [("elected", 3, pytest.approx(3 * REPLY_WINDOW))]
 
 
 def test_each_attempt_has_room_for_as_many_candidates_as_the_first():
@@ -185,7 +186,7 @@ def test_an_orphan_that_has_met_a_higher_one_goes_on_while_it_finds_a_leader():
     join, _ = node.wait_for(wire.Join)
     node.refuse(join, "gone")
     node.run(2)
-    assert node.endings() == [("elected", 2, maodv.REPLY_WINDOW + 2 * FIRST_WAIT)]
+    assert node.endings() == [("elected", 2, REPLY_WINDOW + 2 * FIRST_WAIT)]
 
 
 def test_a_candidate_without_a_leader_comes_last_and_does_not_shorten_the_wait():
@@ -196,7 +197,7 @@ def test_a_candidate_without_a_leader_comes_last_and_does_not_shorten_the_wait()
         node.run(0.1)
         reply(node, request, 3, depth=5)
         join, waited = node.wait_for(wire.Join)
-        assert (join.route, waited) == ((LOCAL, 3), maodv.REPLY_WINDOW)
+        assert (join.route, waited) == ((LOCAL, 3), REPLY_WINDOW)
         node.refuse(join, "busy")
         join, waited = node.wait_for(wire.Join)
         assert (join.route, waited) == ((LOCAL, 2), BUSY_BACKOFF)
@@ -227,7 +228,7 @@ def test_a_repair_that_ends_from_outside_ignores_the_grant_of_its_join(ending):
         node.grant(join)
         node.run(2)
         assert node.drops == {"late": 1}
-        assert node.endings() == [("joined" if ending == "adopted" else "elected", 1, maodv.REPLY_WINDOW)]
+        assert node.endings() == [("joined" if ending == "adopted" else "elected", 1, REPLY_WINDOW)]
         assert ("abandoned", request.reconfiguration_id) in node.listener
 
 
@@ -430,7 +431,7 @@ def test_congestion_stretches_the_waits_of_a_repair():
     node.hear_hello(2)
     node.lose_parent()
     node.take(wire.Rreq)
-    assert [node.wait_for(wire.Rreq)[1] for _ in range(3)] == [0.3, 0.66, 0.66]
+    assert [node.wait_for(wire.Rreq)[1] for _ in range(4)] == [0.3, 0.075, 0.585, 0.66]
 
 
 def test_a_descendant_repeats_a_request_later_under_congestion():

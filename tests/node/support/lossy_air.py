@@ -207,7 +207,7 @@ class LoneHost(Host):
     reports_failures = False
 
     def __init__(self, **config) -> None:
-        super().__init__(Air(), 1, **config)
+        super().__init__(Air(), 1, **{"greetings": False} | config)  # test_greetings.py has those
         self.random.random = lambda: 0.5
         self.storage = MemoryStorage(Disk(), self.now, self.call_later)
         self._counters: Counter = Counter()

@@ -170,3 +170,15 @@ def test_the_links_of_a_trace_follow_their_hosts_past_a_fixed_one(load, tmp_path
 def test_a_place_that_does_not_fit_the_movement_is_refused(load, text, message):
     with pytest.raises(topologies.ScenarioError, match=message):
         load(text)
+
+
+@pytest.mark.parametrize(
+    ("roam", "expected"), [('"cars"', (4, 5)), ('["cars"]', (4, 5)), ('[1, "cars"]', (1, 4, 5)), ("[2]", (2,))]
+)
+def test_a_whole_group_can_roam(load, roam, expected):
+    assert load(f"{MODEL}{CARS}workload.roam = {roam}").workload.roam == expected
+
+
+def test_a_roaming_host_takes_precedence_over_a_group_with_its_name(load):
+    scenario = load(TRACE + 'groups.ann = { count = 2, mobility.area = [9, 9] }\nworkload.roam = ["ann"]')
+    assert scenario.workload.roam == (0,)

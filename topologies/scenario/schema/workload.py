@@ -253,7 +253,7 @@ class Workload(Section):
     )
     log_options: LogOptions | None = Field(None, description="how to read the log: the table [workload.log_options]")
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
-        (), description="roaming clients without a broker, by id or name"
+        (), description="roaming clients without a broker, by id, name or group"
     )
     catch_up: bool = Field(
         False,

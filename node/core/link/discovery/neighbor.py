@@ -112,7 +112,7 @@ class Neighbor:
         "unanswered", "unanswered_silence", "check_at", "decoder", "digests", "claimant", "outdated", "counter", "seen",
         "in_order", "sequence", "_aligned", "_wrap_assumed", "beacons", "loss", "_samples", "undecoded", "unlisted",
         "max_unlisted", "steady_checksum", "_lowest_loss", "timeout", "probe_after", "probes", "misses_before_probe",
-        "_own_interval", "previous_epoch",
+        "_own_interval", "previous_epoch", "stalled_silence", "is_greeted",
     )  # fmt: skip
 
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
@@ -125,6 +125,7 @@ class Neighbor:
         self.first_heard_at = self.heard_at = self.beacon_at = now
         self.probed_silence = now  # the `heard_at` of the last silence that was reported as suspect
         self.unanswered, self.unanswered_silence = 0, now  # timeouts during the silence that began at this `heard_at`
+        self.stalled_silence = -math.inf  # the `heard_at` of the last silence that held up events
         self.check_at = now  # before this time, a silence is not checked again
         self.decoder = BeaconDecoder()
         self.digests: list[Digest] = []  # those in its latest beacon that are meant for us
@@ -166,6 +167,7 @@ class Neighbor:
         self.beacons = 0  # bit i: beacon `sequence - i` was received
         self.loss = PRIOR_LOSS
         self._samples = PRIOR_SAMPLES
+        self.is_greeted = False  # one beacon that lists us brings the link up (greetings.py)
         self.undecoded = 0  # consecutive beacons with a checksum mismatch
         self.unlisted = 0  # consecutive beacons that do not list us
         self.max_unlisted = 0  # at this count, the link is one-way

@@ -3,7 +3,7 @@
 Beyond the paper, only two-way links count. A neighbor comes up when `hello_up` of its last `hello_window` beacons have
 arrived and the latest one lists us. It goes down when it falls silent (neighbor.py), stops listing us, or restarts
 (binding.py). A beacon is a full HELLO, or one of its compressed forms, NEWS and BEAT (hello.py). The interval
-between beacons varies (beacon_backoff.py).
+between beacons varies (beacon_backoff.py), and a starting node gets its links sooner (greetings.py).
 
 An entry is thus *heard*, *two-way*, or two-way and *suspected*, which the next datagram ends. Each silence is reported
 as suspect at most once. `neighbor_up` and `neighbor_down` alternate for a node, and an incarnation goes down before its
@@ -19,6 +19,7 @@ from roamcast.node.core.base.interfaces import Neighborhood, NeighborListener, R
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.discovery.beacon_backoff import BeaconBackoff
 from roamcast.node.core.link.discovery.binding import Binding
+from roamcast.node.core.link.discovery.greetings import Greetings
 from roamcast.node.core.link.discovery.hello import NO_CHECKSUM, SEQUENCE_MODULUS, BeaconEncoder, HeardList, is_partial
 from roamcast.node.core.link.discovery.neighbor import (
     BEACON_HISTORY,
@@ -139,6 +140,7 @@ class Neighbors(Neighborhood):
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
+        self._greetings = Greetings(endpoint) if self._config.is_active("greetings") else None
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.beacon_extensions: list[Extension] = []  # return messages for each beacon
         self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
@@ -150,7 +152,17 @@ class Neighbors(Neighborhood):
         }
 
     def start(self) -> None:
-        """Start sending beacons, at a random phase."""
+        """Start sending beacons, at a random phase. A greeting may come before."""
+        if self._greetings is None:
+            self._start_beacons()
+        else:
+            self._timer = self._env.call_later(self._greetings.first_delay(self._interval), self._greet)
+
+    def _greet(self) -> None:
+        self._broadcast_beacon([])  # the periodic messages keep their interval
+        self._start_beacons()
+
+    def _start_beacons(self) -> None:
         delay = self._env.random.uniform(0.0, self._interval)
         self._timer = self._env.call_later(self._schedule.first_delay(delay), self._on_beacon_timer)
 
@@ -287,6 +299,22 @@ class Neighbors(Neighborhood):
         if entry.unanswered + self._overdue(entry) >= entry.misses_before_probe:
             self._suspect(entry)
 
+    def stalled(self, node: NodeId) -> None:
+        """Note that events have stopped flowing to or from a neighbor. That is like a missed beacon, but urgent."""
+        if node in self.two_way:
+            entry = self._table[node]
+            entry.stalled_silence = entry.heard_at
+            self.unanswered(node, self._env.now())
+
+    def has_stalled(self, node: NodeId) -> bool:
+        """Return whether the node's present silence holds up events."""
+        entry = self._table.get(node)
+        return entry is not None and entry.stalled_silence == entry.heard_at
+
+    def has_just_arrived(self) -> bool:
+        """Return whether this node has just started among established neighbors, which have all greeted it at once."""
+        return self._greetings is not None and self._greetings.has_just_arrived(self._sequence)
+
     def _overdue(self, entry: Neighbor) -> int:
         """Return the length of the neighbor's silence, in beacon intervals."""
         return int((self._env.now() - entry.heard_at) / entry.interval - JITTER_MARGIN)
@@ -338,10 +366,13 @@ class Neighbors(Neighborhood):
             self._endpoint.broadcast(*messages)
 
     def _send_beacon(self) -> None:
+        self._broadcast_beacon(self.periodic_extensions)
+
+    def _broadcast_beacon(self, periodic: list[Extension]) -> None:
         self._sequence += 1
         digests = tuple(self._listener.digests())[:MAX_DIGESTS]
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
-        extra = self._extension_messages(self.periodic_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
+        extra = self._extension_messages(periodic, free_bytes - MIN_HEARD * HEARD_BYTES)
         free_bytes -= sum(map(wire.encoded_size, extra))
         status = self._extension_messages(self.beacon_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
         status_bytes = sum([wire.encoded_size(message) for message in status if message.family == "neighbors"])
@@ -398,7 +429,19 @@ class Neighbors(Neighborhood):
         if self._drop_if_device(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
         entry.decoder.reset(hello)
+        if not entry.two_way and not entry.is_greeted:
+            self._check_greeting(entry, hello)
         self._on_beacon(entry, hello.sequence, clamp_interval(hello.interval, self._interval), hello.heard)
+
+    def _check_greeting(self, entry: Neighbor, hello: wire.Hello) -> None:
+        greetings = self._greetings
+        if greetings is None or not greetings.is_greeting(self._sequence, hello.sequence):
+            return
+        entry.is_greeted = True
+        wanted = greetings.early_beacons(self._sequence, len(self.two_way))
+        if wanted and not self._early_beacons:
+            self._advance_beacon()
+        self._early_beacons = max(self._early_beacons, wanted)
 
     def on_beat(self, sender: Peer, beat: wire.Beat) -> None:
         """Handle a BEAT. Usually it confirms the known state, and only needs to be counted."""
@@ -458,7 +501,7 @@ class Neighbors(Neighborhood):
         entry.max_unlisted = max(max_unlisted, entry.max_unlisted if entry.unlisted else 0)  # the list may have shrunk
         if self._lists_us(entry, heard or ()):
             entry.unlisted = 0
-            if not entry.two_way and (entry.beacons & self._window_mask).bit_count() >= self._config.hello_up:
+            if not entry.two_way and self._is_proven(entry):
                 self._up(entry)
             if entry.two_way:
                 entry.steady_checksum = entry.decoder.checksum
@@ -474,6 +517,9 @@ class Neighbors(Neighborhood):
                 self.end_sparse_mode()
             entry.digests = [digest for digest in hello.digests if digest[0] == self._local.node]
             self._listener.hello_received(entry.peer, hello, entry.digests, False)
+
+    def _is_proven(self, entry: Neighbor) -> bool:
+        return entry.is_greeted or (entry.beacons & self._window_mask).bit_count() >= self._config.hello_up
 
     def _ends_partition(self, entry: Neighbor) -> bool:
         """Return whether a newly heard node seems to be in another tree. After a start, that is true of all nodes."""

@@ -340,6 +340,8 @@ class Channel:
         self._timeouts = 0
         round_trip = now - latest - ack_delay  # a lower bound after a retransmission
         self._monitor.sample(round_trip, now)
+        if not self.rtt.backed_off:
+            self._monitor.sample_first_try(round_trip, now)
         self._monitor.sample_unicast(transfer_cost(max(before, 1), self._base_rate, self._data_rate), round_trip, now)
         if round_trip > TARGET_ROUND_TRIP or unicast_lost:
             self.congestion.on_congestion(latest, now)

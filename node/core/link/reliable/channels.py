@@ -85,6 +85,13 @@ IDLE_ACK_INTERVAL: Final = 20.0
 # A missing segment may block later ones for this many seconds beyond `channel_give_up`. That exceeds every grace of the
 # sender, which by then would have filled the gap or failed.
 GAP_TIMEOUT: Final = 20.0
+# An acknowledgement that was asked for waits at most this many seconds. Its jitter separates the receivers of a
+# broadcast, and lets a relay pass the event on first.
+PROMPT_ACK_DELAY: Final = 0.003
+# DATA states that time in this form.
+_PROMPT: Final = bytes([round(PROMPT_ACK_DELAY * 1000)])
+# A layer may ask for a prompt acknowledgement of these messages, for which a subscriber waits.
+_FRESH_EVENTS: Final = wire.EVENTS | BUFFERED
 
 type Outgoing = tuple[wire.Message, int, list[SentSegment]]  # a message, a bound of its size, and the segments in it
 type Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
@@ -127,6 +134,8 @@ class ChannelManager(Component):
             self._env, self._config.traffic_interval, lambda: sum(len(one.backlog) for one in self._links.values())
         )
         self._message_count = 0
+        self._asking_layers = endpoint.layers.with_hook("asks_for_ack")
+        self._receiving_layers = endpoint.layers.with_hook("data_received")
         # Work for the next flush. Dicts serve as ordered sets.
         self._flush_scheduled = False
         self._ready: dict[Channel, None] = {}
@@ -168,6 +177,8 @@ class ChannelManager(Component):
         for event_id in channel.undelivered_events():
             self._record_drop(link, event_id, "link_lost")
         channel.close()
+        for layer in self._endpoint.layers.with_hook("channel_closed"):
+            layer.channel_closed(link)
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         """Queue a message on these links. Raises ValueError for a field that is out of bounds.
@@ -398,11 +409,20 @@ class ChannelManager(Component):
             group_size = self._group_size(segment, [sent.channel for sent in copies]) if len(copies) > 1 else 1
             if group_size == 1:
                 for sent in copies:
-                    _add_unicast(outbox, sent)
+                    _add_unicast(outbox, sent, self._ack_delay_for(sent))
             else:
                 for start in range(0, len(copies), group_size):
-                    _add_broadcast(outbox, segment, copies[start : start + group_size])
+                    group = copies[start : start + group_size]
+                    _add_broadcast(outbox, segment, group, max([self._ack_delay_for(sent) for sent in group]))
         return outbox
+
+    def _ack_delay_for(self, sent: SentSegment) -> bytes:
+        """Return the `ack_delay` of a new segment's DATA, which is empty unless a layer asks for a prompt ACK."""
+        if type(sent.segment.message) in _FRESH_EVENTS:
+            for layer in self._asking_layers:
+                if layer.asks_for_ack(sent.channel.link):
+                    return _PROMPT
+        return b""
 
     def _collect_unreliable(self, outbox: Outbox) -> None:
         for segment, channels in self._unreliable.items():
@@ -467,11 +487,13 @@ class ChannelManager(Component):
             channel = self._incoming_channel(sender.node, link_token)
             if channel is None:
                 return
+            for layer in self._receiving_layers:
+                layer.data_received(channel.link)
             if channel.on_data(sequence, message, self._env.now()):
                 self._deliver(channel, message)
                 if channel.next_expected in channel.reorder_buffer:
                     self._reordering.submit(self._deliver_buffered(channel), channel)
-            self._schedule_ack(channel)
+            self._schedule_ack(channel, message.ack_delay if type(message) is wire.Data else b"")
             return
         if self.on_overheard is not None and type(message) is wire.Data:
             self.on_overheard(sender.node, message.message)
@@ -604,7 +626,7 @@ class ChannelManager(Component):
             else self._monitor.silence_grace(now)
         )
 
-    def _schedule_ack(self, channel: Channel) -> None:
+    def _schedule_ack(self, channel: Channel, requested_delay: bytes = b"") -> None:
         if channel.closed:
             return
         if channel.reorder_buffer and channel.has_gap:
@@ -612,10 +634,17 @@ class ChannelManager(Component):
             self._set_gap_timer(channel)
         if channel.ack_now:
             self._schedule_flush(channel)
+        elif requested_delay:
+            self._set_ack_timer(channel, requested_delay[0] / 1000)
         elif channel.ack_timer is None:
-            # Jitter: the receivers of a broadcast are often hidden from each other, so their ACKs would collide.
-            delay = channel.ack_delay(channel.unacknowledged_bytes) * (0.5 + 0.5 * self._env.random.random())
-            channel.ack_timer = self._env.call_later(delay, partial(self._on_ack_timer, channel))
+            self._set_ack_timer(channel, channel.ack_delay(channel.unacknowledged_bytes))
+
+    def _set_ack_timer(self, channel: Channel, longest: float) -> None:
+        if channel.ack_timer is not None:
+            channel.ack_timer.cancel()
+        # Jitter: the receivers of a broadcast are often hidden from each other, so their ACKs would collide.
+        delay = longest * (0.5 + 0.5 * self._env.random.random())
+        channel.ack_timer = self._env.call_later(delay, partial(self._on_ack_timer, channel))
 
     def _on_ack_timer(self, channel: Channel) -> None:
         channel.ack_timer = None
@@ -650,17 +679,18 @@ class ChannelManager(Component):
         self._set_idle_timer(channel)
 
 
-def _add_unicast(outbox: Outbox, sent: SentSegment) -> None:
+def _add_unicast(outbox: Outbox, sent: SentSegment, ack_delay: bytes = b"") -> None:
     channel = sent.channel
     segment = sent.segment
-    message = segment.to_message(((channel.peer, channel.link_token, sent.sequence),))
+    message = segment.to_message(((channel.peer, channel.link_token, sent.sequence),), ack_delay)
     outbox.setdefault((channel.peer,), []).append((message, segment.max_size(1), [sent]))
 
 
-def _add_broadcast(outbox: Outbox, segment: Segment, group: list[SentSegment]) -> None:
+def _add_broadcast(outbox: Outbox, segment: Segment, group: list[SentSegment], ack_delay: bytes) -> None:
     recipients = tuple([(sent.channel.peer, sent.channel.link_token, sent.sequence) for sent in group])
     peers = tuple([sent.channel.peer for sent in group])
-    outbox.setdefault(peers, []).append((segment.to_message(recipients), segment.max_size(len(group)), group))
+    message = segment.to_message(recipients, ack_delay)
+    outbox.setdefault(peers, []).append((message, segment.max_size(len(group)), group))
 
 
 def _add_ack(outbox: Outbox, channel: Channel, now: float) -> None:

@@ -69,10 +69,13 @@ class Segment:
         header = DATA_HEADER_BYTES if self.number is None else DATA_HEADER_BYTES + NUMBER_BYTES
         return self.size + header + RECIPIENT_BYTES * recipients
 
-    def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
-        """Return the DATA or CHANNEL_FRAGMENT for these (node, link token, sequence number) triples."""
+    def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...], ack_delay: bytes = b"") -> DataMessage:
+        """Return the DATA or CHANNEL_FRAGMENT for these (node, link token, sequence number) triples.
+
+        Only a DATA can state an `ack_delay`.
+        """
         if self.message is not None:
-            return wire.Data(recipients, self.message)
+            return wire.Data(recipients, self.message, ack_delay)
         if self.number is not None:
             return wire.ChannelEventFragment(recipients, self.number, self.last, self.data)
         if not self.is_fragment:

@@ -22,7 +22,7 @@ from typing import Final
 from roamcast.node import schema, wire
 from roamcast.node.core.base.component import Component, HopHandlers
 from roamcast.node.core.base.interfaces import Neighborhood, Radio
-from roamcast.node.core.link.airtime import broadcast_cost, transfer_cost
+from roamcast.node.core.link.airtime import broadcast_cost, failure_time, transfer_cost
 from roamcast.node.core.link.congestion import MAX_SLOWDOWN, RADIO_TRIES, CongestionMonitor
 from roamcast.node.environment import Timer
 from roamcast.node.types import Epoch, NodeId, Peer
@@ -72,12 +72,18 @@ NUMBER_MASK: Final = (1 << 8 * NUMBER_BYTES) - 1
 MAX_EARLIER: Final = schema.bound("RELAY_ACK", "earlier") // NUMBER_BYTES
 
 
+def urgent_timeout(base_rate: float, monitor: CongestionMonitor) -> float:
+    """Return how long (s) an immediate reply can take on an idle channel, behind one unicast that fails."""
+    return failure_time(base_rate, RADIO_TRIES) + 2 * monitor.base_round_trip
+
+
 @dataclass(slots=True)
 class _SentMessage:
     destination: NodeId
     envelope: wire.Relay
     failed: Callable[[], None] | None
     timeouts: tuple[float, ...]
+    is_urgent: bool
     first_sent_at: float
     sent_at: float = 0.0
     queued: int = 1  # messages in flight at the latest try, which may all have waited in the radio
@@ -135,13 +141,15 @@ class Relay(Component):
         force: bool = False,
         tries: int | None = None,
         may_delay_ack: bool = False,
+        is_urgent: bool = False,
     ) -> None:
         """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.
 
         `failed` is called later if the destination is unreachable. It is not called for a message that is dropped as
         too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
 
-        With `may_delay_ack`, `failed` may be called ACK_DELAY later.
+        With `may_delay_ack`, `failed` may be called ACK_DELAY later. With `is_urgent`, the tries follow each other
+        as closely as an idle channel allows, and those after the first do not hold up the radio.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
         envelope = wire.Relay(self._number, message)
@@ -150,7 +158,11 @@ class Relay(Component):
             envelope = delayed if wire.fits(delayed) else envelope
         elif may_delay_ack:
             put_newest(self._block_started_at, destination, self._env.now(), MAX_PEERS)
-        sent = _SentMessage(destination, envelope, failed, ACK_TIMEOUTS[:tries], self._env.now())
+        timeouts = ACK_TIMEOUTS[:tries]
+        if is_urgent:
+            timeout = urgent_timeout(self._endpoint.config.base_rate, self._monitor)
+            timeouts = (timeout,) * len(timeouts)
+        sent = _SentMessage(destination, envelope, failed, timeouts, is_urgent, self._env.now())
         if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
         elif destination not in self._neighbors.two_way and not force:
@@ -217,7 +229,10 @@ class Relay(Component):
         sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
         responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
         if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
-            self._endpoint.unicast(sent.destination, sent.envelope)
+            if sent.is_urgent and 1 < sent.tries <= len(sent.timeouts):
+                self._endpoint.send_once(sent.destination, sent.envelope)
+            else:
+                self._endpoint.unicast(sent.destination, sent.envelope)
             self._monitor.count(wire.encoded_size(sent.envelope))
 
     def _on_timeout(self, sent: _SentMessage) -> None:
@@ -275,6 +290,8 @@ class Relay(Component):
                 return
             self._monitor.sample(self._env.now() - sent.sent_at, self._env.now())  # a lower bound after a retry
             self._sample_unicast(sent, self._env.now() - sent.sent_at)
+            if sent.tries == 1:
+                self._monitor.sample_first_try(self._env.now() - sent.sent_at, self._env.now())
         elif (sent_at := self._finished.get((sender.node, ack.number))) is not None:
             # Only late ACKs reveal a round trip beyond the timeout, during which retries just lengthen the queues.
             self._monitor.sample(self._env.now() - sent_at, self._env.now())

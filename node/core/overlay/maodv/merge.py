@@ -31,6 +31,7 @@ BUSY_BACKOFF = 0.05  # s
 OFFER_WINDOW = 0.4  # s on an idle channel
 OFFERS_PER_WINDOW = 4  # forwarded for each other tree; a node originates only the first
 MAX_WINDOWS = 64
+ARRIVAL_WAIT = 0.2  # share of `merge_wait` for a node that has just started, whose neighbors all answer at once
 
 
 class Phase(State):
@@ -200,7 +201,8 @@ class Merge:
             self._started_at = self._env.now()
             self._failures = self._busy_retries = 0
             self._env.record("repair_started", reconfiguration_id=None, cause="merge")
-            self._select_after(self._config.merge_wait * self._env.random.uniform(0.7, 1.0), Phase.COLLECTING)
+            wait = self._config.merge_wait * (ARRIVAL_WAIT if self._neighbors.has_just_arrived() else 1.0)
+            self._select_after(wait * self._env.random.uniform(0.7, 1.0), Phase.COLLECTING)
 
     def _set_phase(self, phase: Phase) -> None:
         self._phase = transition(TRANSITIONS, self._phase, phase)

@@ -58,6 +58,7 @@ class RootedTree(Tree, ABC):
     def __init__(self, ctx: Context) -> None:
         super().__init__()
         self._endpoint = ctx.endpoint
+        self._neighbors = ctx.neighbors
         self._relay = ctx.relay
         self._channels = ctx.channels
         self._listener = ctx.listener
@@ -119,7 +120,8 @@ class RootedTree(Tree, ABC):
         link = self.links.get(neighbor)
         if link is not None:
             failed = partial(self.link_failed, link, "unanswered")
-            self._relay.send(neighbor, wire.Probe(link.link_token), failed, tries=tries)
+            is_urgent = self._neighbors.has_stalled(neighbor)
+            self._relay.send(neighbor, wire.Probe(link.link_token), failed, tries=tries, is_urgent=is_urgent)
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self.close_link(link, reason, notify=True)
@@ -193,7 +195,10 @@ class RootedTree(Tree, ABC):
             return
         del self.links[peer]
         self._lost_links.add_if_new(link)
-        if notify:
+        if self._neighbors.has_stalled(peer):
+            # The radio's retries, even of a LEAVE, would hold up the repair. A peer that remains gets a RESET.
+            self._relay.abandon(peer)
+        elif notify:
             leave = wire.Leave(link.link_token)
             if reason in ("unanswered", "suspended"):  # the peer may have left, and the MAC retries each attempt
                 self._relay.send(peer, leave, force=True, tries=1)

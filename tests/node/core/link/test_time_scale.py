@@ -12,7 +12,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 def test_timers_scale_while_records_and_events_keep_real_time():
-    world = RadioWorld(2, shift=0.0, time_scale=100)
+    world = RadioWorld(2, shift=0.0, time_scale=100, greetings=False)
     world.link(0, 1)
     world.brokers[0].attach("p", lambda event: None)
     world.brokers[1].attach("s", lambda event: None)

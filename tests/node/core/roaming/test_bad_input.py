@@ -80,7 +80,7 @@ def test_a_wrong_token_is_refused():
     fake = FakeDevice(world, 5, 0)
     fake.host = DEVICE  # spoof the device's id
     world.sim.sources[fake.radio] = world.sim.sources[DEVICE]  # spoof its address too
-    fake.counter = 100_000
+    fake.counter = world.sim.brokers[DEVICE].endpoint.counter + 50  # the device's own stay in the replay window
     fake.attach(attach_sequence=9)
     assert world.drops()["attach_identity"] == 1
     events = published(world, 5)
@@ -113,7 +113,7 @@ def test_the_token_takes_over_a_session():
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
-    assert last_record(world, "handed_over", to=3)
+    assert last_record(world, "handoff", previous_broker=0)["outcome"] == "fetched"
     assert DEVICE in world.sim.brokers[3].sessions.by_device
     assert last_record(world, "device_detached", broker=0)["reason"] == "reset"
     world.run(3.0)

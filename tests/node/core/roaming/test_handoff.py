@@ -185,7 +185,7 @@ def test_a_publication_resent_through_another_broker_is_delivered_once():
         world.subscribe(host, 'kind = "mine"')
     world.run(2.0)
     mine = world.publish(DEVICE, kind="mine")
-    world.run(0.03)  # the frame takes 20 ms
+    world.run(0.021)  # the frame takes 20 ms, and its acknowledgement waits for more than 1 ms
     world.hear(DEVICE, [])
     world.run(4.0)
     assert world.got(0) == [mine]
@@ -243,7 +243,7 @@ def test_buffers_are_bounded_in_age():
     new = published(world, 3)
     world.run(0.5)
     assert not world.kinds("buffer_dropped")
-    world.run(6.0)
+    world.run(7.5)
     world.hear(DEVICE, [0])
     world.run(3.0)
     assert [(fields["event"], fields["reason"]) for _, _, _, fields in world.kinds("buffer_dropped")] == [

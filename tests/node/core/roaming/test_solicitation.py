@@ -1,6 +1,6 @@
 """A device finds its next broker without waiting for beacons, and a crowd of devices causes no storm."""
 
-from itertools import combinations
+from itertools import accumulate, combinations
 
 import pytest
 
@@ -73,19 +73,21 @@ def test_a_device_attaches_at_once_after_a_scan(config, absence):
 
 def test_a_device_stays_if_its_broker_answers_in_the_new_cell():
     world = world_with_device(delay=0.001)
+    before = sent_by(world, DEVICE, "SOLICIT")
     join_cell(world, [0, 1, 2])
     world.run(2.0)
     assert not world.kinds("device_detached")
-    assert sent_by(world, DEVICE, "SOLICIT") == 1
+    assert sent_by(world, DEVICE, "SOLICIT") == before + 1
 
 
 def test_a_device_that_has_moved_out_does_not_solicit():
     world = world_with_device(delay=0.001)
+    before = sent_by(world, DEVICE, "SOLICIT")
     world.sim.brokers[DEVICE].move_out()
     join_cell(world, [2])
     world.run(2.0)
     assert broker_of(world) is None
-    assert sent_by(world, DEVICE, "SOLICIT") == 0
+    assert sent_by(world, DEVICE, "SOLICIT") == before
 
 
 @pytest.mark.parametrize("phase", [0.0, 0.17, 0.34])
@@ -113,13 +115,26 @@ def test_unanswered_data_reveals_the_loss_long_before_a_beacon():
 
 
 def test_a_full_broker_does_not_answer():
-    world = world_with_device(delay=0.001, max_devices=1)
+    world = world_with_device(delay=0.001, max_devices=1, greetings=False)
     other = DEVICE + 1
     world.hear(other, [0])
     world.sim.brokers[other].link_up()
-    world.run(2.0)
-    assert sent_by(world, other, "SOLICIT") == len(PAUSES_IN_NEW_CELL)
+    world.run(0.9)
+    assert sent_by(world, other, "SOLICIT") == sum(at < 0.9 for at in accumulate(PAUSES_IN_NEW_CELL, initial=0.0))
     assert sent_by(world, 0, "AVAILABLE") == 0
+
+
+@pytest.mark.parametrize("seconds", [1.0, 3.0])
+def test_a_device_finds_a_cell_that_passes_frames_only_a_while_after_the_carrier(seconds):
+    world = World(2, delay=0.001, hello_interval=3600.0)
+    (device,) = world.devices
+    for broker in (0, 1, 0):
+        world.hear(device, [])
+        world.sim.brokers[device].link_up()
+        world.run(seconds)
+        world.hear(device, [broker])
+        world.run(10.0)
+        assert broker_of(world, device) == broker
 
 
 def test_a_flapping_carrier_is_rate_limited():

@@ -12,7 +12,7 @@ from roamcast.node.types import Peer
 from tests.node.support.roaming_peers import DEVICE, IdealChannels, LoneDevice
 
 
-def broadcast_times(host, seconds=10):
+def broadcast_times(host, seconds=20):
     """Run, and return the times of the broadcasts since the last call, from the first one on."""
     host.run(seconds)
     times = [time - host.broadcasts[0][0] for time, _ in host.broadcasts]

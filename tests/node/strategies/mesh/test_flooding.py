@@ -149,7 +149,7 @@ def test_counter_flooding_cancels_the_copies_of_long_frames_too():
 
 @pytest.mark.parametrize(("faults", "relay"), [([], 2), ([{"at": 3, "host": 2, "action": "crash"}], 1)])
 def test_one_of_two_equal_neighbors_relays_and_the_other_takes_over(faults, relay):
-    delivered, sent = run("mpr_flood", DIAMOND, faults)
+    delivered, sent = run("mpr_flood", DIAMOND, faults, greetings=False)
     assert delivered[3] == EVENTS
     assert sent["STRATEGY_EVENT"] == {0: EVENTS, relay: EVENTS}
 

@@ -45,6 +45,12 @@ class LoneTree(Core):
     def send(self, links, message):
         self.sent += [(link.other_end(LOCAL), message) for link in links]
 
+    def has_stalled(self, node):
+        return False
+
+    def has_just_arrived(self):
+        return False
+
     def etx(self, node):
         return self.lossy.get(node, 1.0)
 

@@ -78,6 +78,12 @@ class Core:
     def is_fading(self, node):
         return False
 
+    def has_stalled(self, node):
+        return False
+
+    def has_just_arrived(self):
+        return False
+
     def etx(self, node):
         return 1.0
 

@@ -227,7 +227,7 @@ def test_a_restart_replaces_the_old_session_at_once():
     air.run(20.0)
     b.running = False
     (again,) = hosts(air, 2, epoch=5)
-    air.run(21.5)
+    air.run(20.03)
     assert changes(a)[-1] == ("down", 2, "restarted")
     assert a.changes[-1][2] == Peer(2, 1)
     air.run(30.0)
@@ -426,7 +426,7 @@ def test_beacons_are_jittered_and_carry_the_digests():
     a.beacon_digests = [(2, 7, 100 + n, bytes(16)) for n in range(40)]
     air.run(100.0)
     times = [t for t, to, messages in a.sent if to is None]
-    gaps = [late - early for early, late in zip(times, times[1:])]
+    gaps = [late - early for early, late in zip(times[1:], times[2:])]  # after the greeting
     assert 0.45 <= min(gaps) < 0.46
     assert 0.54 < max(gaps) <= 0.55
     last = [m for _, m in b.hellos][-1]

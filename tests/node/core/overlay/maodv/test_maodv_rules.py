@@ -192,7 +192,8 @@ def seeking(**options):
 def test_an_orphan_retries_with_backoff_and_then_elects_itself():
     world, core, broadcasts = seeking(request_attempts=3, request_wait=0.2, delay=(0.001, 0.002))
     world.run(world.time + 3.0)
-    assert [message.attempt for _, message in broadcasts] == [1, 2, 3]
+    assert [message.attempt for _, message in broadcasts] == [1, 1, 2, 3]
+    del broadcasts[1]  # the repetition within the first attempt
     waits = [after - before for (before, _), (after, _) in zip(broadcasts, broadcasts[1:])]
     assert all(0.2 * 2**k <= wait <= 0.2 * 2**k * 1.2 for k, wait in enumerate(waits))
     assert ("abandoned", broadcasts[0][1].reconfiguration_id) in core.listener

@@ -645,3 +645,12 @@ def test_an_event_without_an_acknowledgement_is_sent_again_if_its_subscriber_had
     world.link(0, 1)
     world.run(5)
     assert world.delivered[1] == [0]
+
+
+def test_events_take_a_detour_until_the_distances_show_that_their_relay_has_gone():
+    world = MeshWorld(11, (0, 1, 2), (0, 3, 4, 2), (0, *range(5, 11)), subscribers={2: A})
+    world.crash(1)
+    for number in range(1, 2 * int(SINGLE_FALLBACKS.burst)):
+        world.publish(0, size=SIZE, wait=0.1)
+        assert len(world.delivered[2]) == number
+    assert {hop for hop in world.hops() if hop[1] != 1} == {(0, 3), (3, 4), (4, 2)}
