@@ -1,10 +1,8 @@
 """A real host's storage: one SQLite file. A thread commits, because an SD card can take a second to sync."""
 
 import glob
-import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -14,8 +12,9 @@ from roamcast.migrations import node_log
 from roamcast.node.host import print_status
 from roamcast.node.host.boot import boot_id, uptime
 from roamcast.node.host.files import hide_from_others
-from roamcast.node.host.reactor import READ, CallbackGroup
+from roamcast.node.host.reactor import CallbackGroup
 from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
+from roamcast.node.host.worker_thread import WorkerThread
 from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
 
 CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
@@ -81,19 +80,18 @@ class SqliteStorage:
         self._path = path
         self._callbacks = callbacks
         self._tick = tick
-        self._thread = ThreadPoolExecutor(1, "storage")
+        self._thread = WorkerThread("storage", callbacks)
         self._writer: sqlite3.Connection | None = None  # of the thread
         self._reader: sqlite3.Connection | None = None
-        self._commit_ended = os.eventfd(0)
         self._clock_offset = 0.0  # s
         self._was_damaged = should_exist and not path.exists()
         callbacks.call_at(monotonic() + CLOCK_INTERVAL, self._save_clock_periodically)
 
     def open(self) -> Opened:
-        return self._thread.submit(self._open).result()
+        return self._thread.call(self._open)
 
     def set_aside(self, reason: str) -> Opened:
-        return self._thread.submit(self._replace, f"{self._path}: {reason}", FOREIGN).result()
+        return self._thread.call(partial(self._replace, f"{self._path}: {reason}", FOREIGN))
 
     def uptime(self) -> float:
         return uptime()
@@ -112,27 +110,21 @@ class SqliteStorage:
         return rows
 
     def commit(self, changes: Sequence[Change], done: Committed) -> None:
-        future = self._thread.submit(self._write, changes)
-        future.add_done_callback(lambda _: os.eventfd_write(self._commit_ended, 1))
-        self._callbacks.watch(self._commit_ended, READ, partial(self._report, future, done))
+        self._thread.start(partial(self._write, changes), partial(self._report, done))
 
-    def _report(self, future: Future[StorageError | None], done: Committed) -> None:
-        os.eventfd_read(self._commit_ended)
-        self._callbacks.unwatch(self._commit_ended)
+    def _report(self, done: Committed, error: StorageError | None) -> None:
         self._tick()
-        done(future.result())
+        done(error)
 
     def close(self, changes: Sequence[Change]) -> None:
-        if changes and (error := self._thread.submit(self._write, changes).result()):
+        if changes and (error := self._thread.call(partial(self._write, changes))):
             print_status(f"{error}; the last events are not stored")
-        self._thread.submit(self._save_clock)
-        self._thread.shutdown()
+        self._thread.call(self._save_clock)
+        self._thread.close()
         self._disconnect()
-        self._callbacks.unwatch(self._commit_ended)
-        os.close(self._commit_ended)
 
     def _save_clock_periodically(self) -> None:
-        self._thread.submit(self._save_clock)
+        self._thread.start(self._save_clock, lambda _: None)
         self._callbacks.call_at(monotonic() + CLOCK_INTERVAL, self._save_clock_periodically)
 
     # ---- in the thread
@@ -156,6 +148,7 @@ class SqliteStorage:
     def _connect(self) -> Opened:
         self._disconnect()
         writer = self._writer = connect(self._path)
+        writer.isolation_level = None  # a single change then needs neither BEGIN nor COMMIT
         if writer.execute("PRAGMA quick_check(1)").fetchall() != [("ok",)]:
             raise StorageError(f"{self._path}: the database is damaged", is_damage=True)
         with writer:
@@ -177,15 +170,17 @@ class SqliteStorage:
     def _write(self, changes: Sequence[Change]) -> StorageError | None:
         assert self._writer is not None
         try:
-            with self._errors(), self._writer as writer:
+            with self._writer as writer:
+                if len(changes) > 1:
+                    writer.execute("BEGIN")
                 for change in changes:
                     if isinstance(change, Put):
                         write_row(writer, change.table, change.row)
                     else:
                         span = change.first, change.last
                         writer.execute(f"DELETE FROM {change.table} WHERE key BETWEEN ? AND ?", span)
-        except StorageError as error:
-            return error
+        except (sqlite3.Error, OSError) as error:
+            return self._describe(error)
         return None
 
     def _save_clock(self) -> None:
@@ -198,5 +193,8 @@ class SqliteStorage:
         try:
             yield
         except (sqlite3.Error, OSError) as error:
-            primary_code = getattr(error, "sqlite_errorcode", 0) & 0xFF
-            raise StorageError(f"{self._path}: {error}", primary_code in DAMAGE_CODES) from None
+            raise self._describe(error) from None
+
+    def _describe(self, error: sqlite3.Error | OSError) -> StorageError:
+        primary_code = getattr(error, "sqlite_errorcode", 0) & 0xFF
+        return StorageError(f"{self._path}: {error}", primary_code in DAMAGE_CODES)

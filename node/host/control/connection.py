@@ -138,6 +138,7 @@ class Connection:
 
     # ---- requests
     def _on_ready(self) -> None:
+        was_idle = self._events == READ and not self._reply_pending
         self._blocked = False
         if not self._requests and not self._at_eof and self._takes_requests():
             self._receive()
@@ -146,7 +147,9 @@ class Connection:
             self._handle(self._requests.popleft())
             if self._requests and monotonic() > end:
                 break
-        self._flush_soon()
+        # Most programs send nothing while they await a reply, so the socket is unwatched only once one does.
+        if not (was_idle and self._reply_pending):
+            self._flush_soon()
 
     def _takes_requests(self) -> bool:
         """The limit is backpressure on a program that does not read its replies."""
