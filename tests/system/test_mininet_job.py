@@ -98,7 +98,9 @@ def test_the_example_parts_repair_and_hand_off(both_worlds):
     chosen = {"parent_selection": "lifetime", "broker_selection": "margin", "handoff_protocol": "ahead"}
     options = [f"--set=node.{key}={name}" for key, name in chosen.items()]
     files = f"{OWN_PARTS}/lifetime.py:{OWN_PARTS}/margin.py"
-    real, simulated = both_worlds(*options, "--set=radio.model=log_distance", ROAMCAST_ROUTING_PLUGINS=files)
+    # These parts follow the signal. With the longer range, the walkers do not start at its lossy edge.
+    options += ["--set=radio.model=log_distance", "--set=radio.range=190"]
+    real, simulated = both_worlds(*options, ROAMCAST_ROUTING_PLUGINS=files)
     assert_same_delivery(real, simulated)
     for run in (real, simulated):
         assert "switched" in [record["outcome"] for record in runs.of_kind(run, "part_phase")]
