@@ -45,7 +45,8 @@ Vagrant.configure("2") do |config|
   config.vm.provider "qemu" do |machine|
     machine.memory = "4G"
     # The plug-in's default is `-vga none`, with which the image's boot loader hangs on x86.
-    machine.other_default = %w[-parallel null -monitor none -display none -vga std] if DebianBox::ARCHITECTURE == "amd64"
+    devices = %w[-parallel null -monitor none -display none -vga std]
+    machine.other_default = devices if DebianBox::ARCHITECTURE == "amd64"
   end
 
   # After the first boot, cloud-init is still growing the disk and using apt.

@@ -160,9 +160,13 @@ def _try_run(needs_sudo: bool) -> tuple[int, int]:
         raise UserError(f"everything is installed, but the run in {folder} failed:\n{reason}")
     counts = json.loads((out / "manifest.json").read_text())["workload"]
     if not counts["delivered"]:
-        raise UserError(
-            f"everything is installed, but the run in {out} delivered nothing; see its hosts.log, and dmesg"
+        is_late = result.returncode == INVALID
+        advice = (
+            "this machine fell behind real time, so try again when it is idle"
+            if is_late
+            else "see its hosts.log, and dmesg"
         )
+        raise UserError(f"everything is installed, but the run in {out} delivered nothing; {advice}")
     shutil.rmtree(folder, ignore_errors=True)
     return counts["delivered"], counts["published"]
 

@@ -51,6 +51,28 @@ def test_the_hint_for_java_names_a_package_that_exists_with_and_without_package_
     assert java.install_hint().endswith("apt-get install openjdk-21-jre-headless")
 
 
+@pytest.mark.needs("dpkg-query")
+def test_only_packages_that_dpkg_lacks_are_not_installed():
+    assert debian.not_installed(["thing", "dpkg", "libc6", "dpk"]) == ["thing", "dpk"]
+
+
+@pytest.mark.parametrize("was_interrupted", [False, True])
+def test_an_ordinary_user_installs_through_sudo_and_an_interrupted_dpkg_is_finished(
+    monkeypatch, tmp_path, was_interrupted
+):
+    commands = []
+    if was_interrupted:
+        (tmp_path / "0000").touch()
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(debian, "JOURNAL", tmp_path)
+    monkeypatch.setattr(debian, "_offered_names", lambda *_: {"iw"})
+    monkeypatch.setattr(debian, "_run", lambda command, _: commands.append(" ".join(command)))
+    debian.install(["iw"])
+    assert all(command.startswith("sudo env DEBIAN_FRONTEND=noninteractive ") for command in commands)
+    assert ("dpkg --configure" in commands[1]) == was_interrupted
+    assert commands[-2].endswith("install -y --no-install-recommends iw")
+
+
 def fake_apt(monkeypatch, tmp_path, says: str) -> None:
     program = tmp_path / "apt/apt-get"
     program.parent.mkdir()

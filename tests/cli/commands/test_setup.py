@@ -11,12 +11,14 @@ import pytest
 
 from roamcast.cli.bootstrap import debian
 from roamcast.cli.commands import guest, setup
+from roamcast.cli.errors import UserError
 from roamcast.emulation.guest import cache, packages, uml
 from roamcast.emulation.linux import programs
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import installation
 from tests.support import mininet_sources
 from tests.support.command import here
+from tests.support.guest import require_mininet
 
 pytestmark = [
     pytest.mark.needs("git", "make"),
@@ -132,3 +134,17 @@ def test_a_wrong_copy_is_refused_before_anything_is_installed(machine, option, f
     done = machine.run(option, "bin")
     assert (done.returncode, done.stdout, machine.steps) == (2, "", [])
     assert f"bin: {fragment}" in done.stderr
+
+
+@pytest.mark.wifi
+def test_the_trial_run_delivers_its_events():
+    require_mininet()
+    assert setup._try_run(needs_sudo=False) == (6, 6)
+
+
+@pytest.mark.extended
+def test_a_failed_trial_run_is_quoted(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr(setup, "TRIAL", "colour = 1")
+    with pytest.raises(UserError, match=f"(?s)the run in {tmp_path}.* failed:.*colour"):
+        setup._try_run(needs_sudo=False)
