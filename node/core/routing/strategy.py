@@ -101,6 +101,9 @@ class Strategy(Component):
         """Return the radio neighbor on the best path to a host, if the strategy knows a working path."""
         return None
 
+    def hop_failed(self, neighbor: NodeId) -> None:
+        """Note that a neighbor from `neighbor_towards` has not acknowledged a message."""
+
     def has_backlog(self) -> bool:
         """Return whether events pile up in a queue of the strategy's own."""
         return False

@@ -1,8 +1,9 @@
 """Relays the messages of durable subscriptions, whatever the routing strategy.
 
 Heartbeats are flooded inside the beacons. A request follows the strategy's path to the publisher if there is one, and
-records that path for the reply. Otherwise the request takes a source route from the heartbeats or from a route
-discovery, as in DSR (RFC 4728, section 3.1). The route to a device ends at the device's broker.
+records that path for the reply. Like an event, it tries another neighbor if one fails. Otherwise the request takes a
+source route from the heartbeats or from a route discovery, as in DSR (RFC 4728, section 3.1). The route to a device
+ends at the device's broker.
 
 A request of this broker or its devices is sent at once if it has a route. Otherwise it is *unrouted* until any message
 brings a route, and then *found* until the recovery budget gives it a turn. At most one request per publisher waits, and
@@ -13,6 +14,7 @@ at most once.
 import math
 from collections.abc import Callable
 from functools import partial
+from typing import Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base import capacity
@@ -22,7 +24,7 @@ from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.layers.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, Message
-from roamcast.node.layers.durable.scheduler import fetch_airtime
+from roamcast.node.layers.durable.scheduler import request_airtime
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
@@ -30,7 +32,8 @@ from roamcast.node.util.containers import BoundedDict, SeenSet
 MAX_ROUTE = schema.bound("HEARTBEAT", "route")
 # One search names at most this many publishers, as its schema allows.
 MAX_TARGETS = schema.bound("PUBLISHER_SEARCH", "publishers")
-# This many searches are recognized as duplicates. A search ends within moments, so the limit only bounds the memory.
+# This many searches, and as many requests, are recognized as duplicates. Each ends within moments, so the limit only
+# bounds the memory.
 MAX_SEEN = 1024
 # Two route discoveries of one broker are at least this many seconds apart, like a request and its first retry. Each one
 # is a flood.
@@ -46,13 +49,21 @@ SEARCH_SHARE = 0.25
 SEARCH_JITTER = 0.01
 # A link's ETX counts up to this many transmissions per datagram, which bounds that delay at 0.16 s per hop.
 MAX_ETX = 4.0
+# A broker tries this many next hops for one request. Its tables are then probably outdated.
+MAX_NEXT_HOPS = 3
+
+
+class Paths(Protocol):
+    """What the routing strategy knows of paths; see `Strategy`."""
+
+    def neighbor_towards(self, host: NodeId) -> NodeId | None: ...
+    def hop_failed(self, neighbor: NodeId) -> None: ...
 
 
 class DurableRouter(Layer):
     """Finds routes, and relays heartbeats, requests and replies.
 
-    `receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None. For
-    `next_hop`, see `Strategy.neighbor_towards`.
+    `receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None.
     """
 
     def __init__(
@@ -62,7 +73,7 @@ class DurableRouter(Layer):
         source_router: SourceRouter,
         channels: ManagedChannels,
         budget: RecoveryBudget,
-        next_hop: Callable[[NodeId], NodeId | None],
+        paths: Paths,
         device_link: Callable[[NodeId], LinkId | None],
         receive: Callable[[Message], None],
     ) -> None:
@@ -74,13 +85,16 @@ class DurableRouter(Layer):
         self._neighbors = neighbors
         self._source_router = source_router
         self._channels = channels
-        self._next_hop = next_hop
+        self._paths = paths
         self._device_link = device_link
         self._receive = receive
         self.heartbeats = HeartbeatFlood(endpoint, neighbors, budget.load)
         self._budget = budget
         self._routes: BoundedDict[NodeId, Route] = BoundedDict(capacity.DURABLE_PUBLISHERS)
+        # The broker at which each publisher was last heard of. A broker is its own.
+        self._brokers: BoundedDict[NodeId, NodeId] = BoundedDict(capacity.DURABLE_PUBLISHERS)
         self._seen: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
+        self._requests: SeenSet[tuple[NodeId, int]] = SeenSet(MAX_SEEN)
         self._unrouted: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # by publisher
         self._found: BoundedDict[NodeId, wire.LogRequest] = BoundedDict(MAX_TARGETS)  # routed, but not yet paid for
         self._targets: SeenSet[NodeId] = SeenSet(MAX_TARGETS)  # of the next search
@@ -128,24 +142,31 @@ class DurableRouter(Layer):
     def _from_device(self, link: LinkId, message: Message) -> None:
         self.send(message)
 
-    def _pass_on(self, route: Route, request: wire.LogRequest) -> bool:
+    def _pass_on(self, route: Route, request: wire.LogRequest, tries: int = MAX_NEXT_HOPS) -> bool:
         """Send a request one hop further on the strategy's path. Return False if the strategy has none."""
-        hop = self._next_hop(request.publisher)
-        if hop not in self._neighbors.two_way or hop in route:
+        hop = self._paths.neighbor_towards(self._brokers.get(request.publisher, request.publisher))
+        if hop is None or hop in route:
             return False
         onward = (*route, hop)
         # This also limits the route's length, by the schema.
         if not wire.fits(wire.Relay(0xFFFFFFFF, wire.Routed((*onward, 0xFFFFFFFF), request))):
             return False
-        self._source_router.extend(onward, request)
+        self._source_router.extend(onward, request, partial(self._hop_failed, onward, request, tries - 1))
         return True
+
+    def _hop_failed(self, route: Route, request: wire.LogRequest, tries: int) -> None:
+        self._paths.hop_failed(route[-1])
+        if not tries or not self._pass_on(route[:-1], request, tries):
+            self._endpoint.dropped("not_relayed")
 
     def _forward(self, destination: NodeId, message: Message) -> bool:
         """Deliver a message here or send it along a source route. Return False if no route is known."""
         if self._deliver(destination, message):
             return True
         route = self._routes.get(destination)
-        if route is None or route[1] not in self._neighbors.two_way:
+        if route is None:
+            return False
+        if route[1] not in self._neighbors.two_way and not isinstance(message, wire.LogReply):
             return False
         self._source_router.send(route, message)
         return True
@@ -162,6 +183,7 @@ class DurableRouter(Layer):
 
     def _learn(self, node: NodeId, route_here: Route) -> None:
         self._routes.put(node, route_here[::-1])
+        self._brokers.put(node, route_here[0])
         if node in self._unrouted:
             self._found.put(node, self._unrouted.pop(node))
             self._budget.request(self._send_found)
@@ -169,8 +191,8 @@ class DurableRouter(Layer):
     def _send_found(self) -> None:
         while self._found:
             publisher, request = self._found.popitem(last=False)
-            self._budget.charge(fetch_airtime(self._budget.load, request))
-            if route := self._routes.get(publisher):
+            self._budget.charge(request_airtime(self._budget.load, request))
+            if not self._pass_on((self._local,), request) and (route := self._routes.get(publisher)):
                 # The first hop has just answered, although after a restart it may not count as a neighbor yet.
                 self._source_router.send_paced(route, request, lambda failure: None)  # the subscriber retries
             if self._found and not self._budget.has_credit():
@@ -178,6 +200,9 @@ class DurableRouter(Layer):
                 return
 
     def _on_request(self, route: Route, request: wire.LogRequest) -> None:
+        # A hop that failed may only have lost its acknowledgement, so a request can come by two paths.
+        if not self._requests.add_if_new((request.subscriber, request.request)):
+            return
         self._learn(request.subscriber, route)
         if not self._deliver(request.publisher, request):
             self._pass_on(route, request)

@@ -1,7 +1,7 @@
 """Paces the requests of all streams of a node, so that backlogs yield to fresh events. Times are in seconds.
 
-Each request waits for the recovery budget, and pays for its reply in advance. That budget knows only the channel around
-the subscriber. For the rest of the path, a growing round trip is the sign to send less, as in LEDBAT (RFC 6817).
+Each request waits for the recovery budget, which pays for a reply once it arrives. The budget knows only the channel
+around the subscriber. For the rest of the path, a growing round trip is the sign to send less, as in LEDBAT (RFC 6817).
 
 A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
 reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
@@ -12,6 +12,7 @@ the first reply closes both.
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import LocalNode
@@ -50,14 +51,16 @@ PATIENCE = 16.0
 LOADED_DELAY = 6.0
 # A channel counts as loaded if it is busy for this share of the time around the node.
 LOADED_SHARE = 0.3
+# A stream that holds events waits for the budget at most this many seconds. It then sends a request for the smallest
+# batch free of charge, since on a full channel the budget would keep events that have arrived waiting for a minute.
+MAX_BUDGET_WAIT = 2.0
 # A request and an empty reply are priced at this many bytes each, which is about their encoded size.
 MESSAGE_BYTES = 80
 
 
-def fetch_airtime(load: ChannelLoad, request: wire.LogRequest) -> float:
-    """Return the airtime (s) of a request and its longest reply, on one hop."""
-    request_airtime = load.unicast_airtime(MESSAGE_BYTES + len(request.filters))
-    return request_airtime + load.unicast_airtime(min(request.max_bytes, MAX_BATCH_BYTES))
+def request_airtime(load: ChannelLoad, request: wire.LogRequest) -> float:
+    """Return the airtime (s) of a request on one hop."""
+    return load.unicast_airtime(MESSAGE_BYTES + len(request.filters))
 
 
 @dataclass
@@ -66,6 +69,7 @@ class _Transfer:
     expires_at: float
     is_probe: bool = False  # only the next heartbeat repeats the request
     has_backlog: bool = False
+    is_free: bool = False  # the latest request has not waited for the budget
     had_route: bool = False  # at the latest request
     failures: int = 0
     batches: int = 0  # that have advanced the stream
@@ -104,6 +108,7 @@ class FetchScheduler:
         self._transfers: dict[Stream, _Transfer] = {}
         self._free_at = -math.inf
         self._timer: Timer | None = None
+        self._budget_timer: Timer | None = None  # runs while a turn is awaited
 
     def add(self, stream: Stream, delay: float) -> None:
         """Fetch for a stream after a delay, for as long as the stream is behind and its publisher seems reachable."""
@@ -156,9 +161,7 @@ class FetchScheduler:
             # then skip events.
             return
         transfer.requests.clear()
-        load = self._budget.load
-        prepaid = load.unicast_airtime(request.message.max_bytes)
-        self._charge(stream, load.unicast_airtime(len(wire.encode_message(reply))) - prepaid)
+        self._charge(stream, transfer, self._budget.load.unicast_airtime(len(wire.encode_message(reply))))
         if not transfer.had_route:  # the wait for the route is no sign of congestion
             round_trip = 0.0
         self._free_at = now + min(max(round_trip, MIN_PAUSE), MAX_PAUSE)
@@ -177,8 +180,8 @@ class FetchScheduler:
             self.cancel(stream)
         self._schedule()
 
-    def _charge(self, stream: Stream, airtime: float) -> None:
-        if stream.cursor.publisher != self._local:
+    def _charge(self, stream: Stream, transfer: _Transfer, airtime: float) -> None:
+        if stream.cursor.publisher != self._local and not transfer.is_free:
             self._budget.charge(airtime)
 
     def _schedule(self) -> None:
@@ -187,31 +190,40 @@ class FetchScheduler:
         if self._transfers:
             due_at = max(min(transfer.due_at for transfer in self._transfers.values()), self._free_at)
             delay = max(due_at - self._env.now(), 0.0)
-            self._timer = self._env.call_later(delay, lambda: self._budget.request(self._send_next))
+            self._timer = self._env.call_later(delay, self._await_turn)
 
-    def _send_next(self) -> None:
+    def _await_turn(self) -> None:
+        if self._budget_timer is None:
+            self._budget_timer = self._env.call_later(MAX_BUDGET_WAIT, partial(self._send_next, is_free=True))
+        self._budget.request(self._send_next)
+
+    def _send_next(self, is_free: bool = False) -> None:
+        if self._budget_timer is not None:
+            self._budget_timer.cancel()
+            self._budget_timer = None
         now = self._env.now()
         due = []
         for stream, transfer in list(self._transfers.items()):
             if not stream.is_behind() or now > transfer.expires_at:
                 self.cancel(stream)
-            elif transfer.due_at <= now + MIN_PAUSE:
+            elif transfer.due_at <= now + MIN_PAUSE and (not is_free or stream.holds_events()):
                 if transfer.is_probe and not self._budget.may_speculate():
                     transfer.due_at = now + RETRY_DELAYS[0]
                 else:
                     due.append((stream, transfer))
         if due and now + MIN_PAUSE >= self._free_at:
-            self._request(*min(due, key=lambda pair: _rank(*pair)))
+            self._request(*min(due, key=lambda pair: _rank(*pair)), is_free)
         self._schedule()
 
-    def _request(self, stream: Stream, transfer: _Transfer) -> None:
+    def _request(self, stream: Stream, transfer: _Transfer, is_free: bool) -> None:
         now = self._env.now()
         is_retry = transfer.failures > 0
-        if is_retry:
+        transfer.is_free = is_free
+        if is_retry or is_free:
             transfer.max_bytes = MIN_BATCH_BYTES
         number = self._env.random.getrandbits(32)
         delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
-        request = stream.request(self._local, number, transfer.max_bytes, delay)
+        request = stream.request(self._local, number, transfer.max_bytes, delay, has_room=not is_free)
         # The previous request stays open, because a long route can take longer than the first delay.
         transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, request)])
         transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
@@ -219,10 +231,10 @@ class FetchScheduler:
         if transfer.is_probe:
             transfer.expires_at = transfer.due_at - 2 * MIN_PAUSE
             # The requests of others cannot be overheard, so this one counts as if every subscriber's node sent it.
-            expected = request.message._replace(max_bytes=MESSAGE_BYTES)
-            airtime = stream.hops * fetch_airtime(self._budget.load, expected)
+            load = self._budget.load
+            airtime = stream.hops * (request_airtime(load, request.message) + load.unicast_airtime(MESSAGE_BYTES))
             self._budget.charge_speculative(airtime * self._subscriber_count())
         transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
         if transfer.had_route:
-            self._charge(stream, fetch_airtime(self._budget.load, request.message))
+            self._charge(stream, transfer, request_airtime(self._budget.load, request.message))
             self._free_at = now + TURN_TIME

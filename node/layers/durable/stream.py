@@ -342,9 +342,10 @@ class Stream:
             self._buffer.deliver_out_of_turn(self._buffer.take(position))
 
     # ---- fetching
-    def request(self, local: NodeId, number: int, max_bytes: int, timeout: float) -> Request:
+    def request(self, local: NodeId, number: int, max_bytes: int, timeout: float, has_room: bool) -> Request:
         """Return the request for the next batch. Its reply is expected within `timeout` (s)."""
-        self._requested_at.append(self._env.now())
+        if has_room:  # the loss of a request on a full channel is no sign of an absent publisher
+            self._requested_at.append(self._env.now())
         heartbeat_epoch = None if self._at_heartbeat is None else self._at_heartbeat.epoch
         return self._fetcher.request(local, number, max_bytes, timeout, self._heartbeat, heartbeat_epoch)
 

@@ -83,9 +83,14 @@ class SourceRouter(Component):
                 self._on_recovery(len(wire.encode_message(message)))
             self._enqueue(message, fragments, MAX_QUEUED_FRAGMENTS)
 
-    def extend(self, route: Route, message: wire.Message) -> None:
-        """Pass on a short message that has come along the start of `route`, which goes on from this node."""
-        self._forward(route.index(self._local) + 1, wire.Routed(route, message))
+    def extend(self, route: Route, message: wire.Message, on_failure: Callable[[], None]) -> None:
+        """Pass on a short message that has come along the start of `route` to the route's last node.
+
+        That may be any node in range. The message gets one try, since another path costs less than a second one.
+        """
+        routed = wire.Routed(route, message)
+        self._count(routed)
+        self._relay.send(route[-1], routed, on_failure, force=True, tries=1)
 
     def send_paced(self, route: Route, message: wire.Message, on_failure: OnFailure | None = None) -> bool:
         """Like `send`, but a short message also waits for its turn. Return whether the message was queued.
@@ -203,10 +208,15 @@ class SourceRouter(Component):
         if transfer.on_failure is not None:
             self._endpoint.env.call_later(0.0, partial(transfer.on_failure, failure))
 
-    def _forward(self, index: int, message: wire.Routed) -> None:
+    def _count(self, message: wire.Routed) -> None:
         if isinstance(message.message, _RECOVERY):
             self._on_recovery(len(wire.encode_message(message)))
-        self._relay.send(message.route[index], message, lambda: self._endpoint.dropped("not_relayed"))
+
+    def _forward(self, index: int, message: wire.Routed) -> None:
+        self._count(message)
+        # A reply returns over hops that its request has just crossed, some of which beacons have yet to confirm.
+        force = type(message.message) is wire.LogReply
+        self._relay.send(message.route[index], message, lambda: self._endpoint.dropped("not_relayed"), force)
 
     def _on_routed(self, sender: Peer, message: wire.Routed) -> None:
         route = message.route

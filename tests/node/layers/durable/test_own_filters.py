@@ -58,9 +58,12 @@ class Pair:
         return True
 
     def hold_requests(self, seconds):
-        """Let this time pass without a turn of the recovery budget."""
+        """Let this time pass without a request, with or without a turn of the recovery budget."""
         actions = []
-        with patch.object(self.node.budget, "request", actions.append):
+        with (
+            patch.object(self.node.budget, "request", actions.append),
+            patch("roamcast.node.layers.durable.scheduler.MAX_BUDGET_WAIT", 2 * seconds),
+        ):
             self.node.run(seconds)
         for action in actions:
             self.node.budget.request(action)

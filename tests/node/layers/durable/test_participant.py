@@ -124,7 +124,7 @@ def test_hidden_events_cost_no_request_and_no_delay():
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_an_announced_subscription_needs_no_request(monkeypatch, restarts):
-    monkeypatch.setattr(FetchScheduler, "_send_next", lambda self: None)
+    monkeypatch.setattr(FetchScheduler, "_await_turn", lambda self: None)
     world = chain(3)
     world.publish()
     world.run(5)

@@ -8,7 +8,7 @@ from roamcast.node import wire
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.layers.durable.router import MAX_ROUTE, SEARCH_DELAY, SEARCH_INTERVAL, DurableRouter
-from roamcast.node.layers.durable.scheduler import fetch_airtime
+from roamcast.node.layers.durable.scheduler import request_airtime
 from tests.node.support.recovery.budget_nodes import BudgetHost, Charges, saturate
 from tests.node.support.recovery.lone_subscriber import heartbeat, log_reply, log_request
 
@@ -20,6 +20,8 @@ class Host(BudgetHost):
         super().__init__(**config)
         self.add_neighbors(2)
         self.next_hops = {}  # of the strategy, by publisher
+        self.spare_hops = []  # each replaces a next hop that has failed
+        self.gone = set()  # neighbors that acknowledge nothing
         self.delivered = []
         relay = Relay(self, self.neighbors, self.monitor)
         source_router = SourceRouter(self, relay, self)
@@ -29,16 +31,24 @@ class Host(BudgetHost):
             source_router,
             self.links,
             self.budget,
-            self.next_hops.get,
+            self,
             lambda node: None,
             self.delivered.append,
         )
         self.handlers |= relay.hop_handlers | self.router.hop_handlers
 
+    def neighbor_towards(self, host):
+        return self.next_hops.get(host)
+
+    def hop_failed(self, neighbor):
+        for host, hop in self.next_hops.items():
+            if hop == neighbor:
+                self.next_hops[host] = self.spare_hops.pop(0) if self.spare_hops else None
+
     def unicast(self, to, *messages):
         super().unicast(to, *messages)
         for message in messages:
-            if type(message) is wire.Relay:
+            if type(message) is wire.Relay and to not in self.gone:
                 self.call_later(0.0, partial(self.receive, to, wire.RelayAck(message.number)))
 
     def routed_message(self, route, message):
@@ -57,8 +67,8 @@ def request(publisher=7, **fields):
     return log_request(1, publisher, position=(1, 0))._replace(**fields)
 
 
-@pytest.mark.parametrize(("next_hop", "route"), [(3, (1, 3)), (None, (1, 2, 7)), (9, (1, 2, 7))])
-def test_a_request_takes_the_strategys_next_hop_if_that_is_a_neighbor_and_else_the_heartbeats_route(next_hop, route):
+@pytest.mark.parametrize(("next_hop", "route"), [(3, (1, 3)), (None, (1, 2, 7)), (9, (1, 9))])
+def test_a_request_takes_the_strategys_next_hop_if_there_is_one_and_else_the_heartbeats_route(next_hop, route):
     host = Host()
     host.next_hops[7] = next_hop
     host.receive(2, heartbeat(0, route=(7, 2)))
@@ -81,6 +91,41 @@ def test_a_relay_extends_the_route_of_a_request_unless_it_would_loop_or_overflow
     message = request(subscriber=route[0])
     host.routed_message(route, message)
     assert host.routed() == [((*route, 3), message)] * is_passed_on
+
+
+@pytest.mark.parametrize(("gone", "tried"), [({8}, [8, 9]), ({8, 9, 10}, [8, 9, 10])])
+def test_a_request_tries_up_to_three_next_hops(gone, tried):
+    host = Host()
+    host.gone = gone
+    host.next_hops[7] = 8
+    host.spare_hops = [9, 10, 3]
+    host.routed_message((5, 2, 1), request(subscriber=5))
+    host.run(3)
+    assert [route for route, _ in host.routed()] == [(5, 2, 1, hop) for hop in tried]
+
+
+def test_a_request_that_comes_by_two_paths_is_handled_once():
+    host = Host()
+    for neighbor, number in ((2, 1), (3, 1), (3, 2)):
+        host.routed_message((5, neighbor, 1), request(publisher=1, subscriber=5, request=number))
+    assert [message.request for message in host.delivered] == [1, 2]
+
+
+def test_a_request_for_a_device_follows_the_strategys_path_to_its_latest_broker():
+    host = Host()
+    host.next_hops |= {5: 3, 6: 9}
+    for nonce, broker in enumerate((5, 6)):
+        host.receive(2, heartbeat(0, route=(broker, 2))._replace(nonce=nonce))
+        host.router.send(request())
+        host.wait(0.01)
+    assert [route for route, _ in host.routed()] == [(1, 3), (1, 9)]
+
+
+def test_a_reply_returns_over_a_hop_that_beacons_have_yet_to_confirm():
+    host = Host()
+    host.routed_message((5, 9, 1), request(publisher=1, subscriber=5))
+    host.router.send(log_reply(log_request(5, 1), (1, 0), hop_count=0))
+    assert [route for route, _ in host.routed()] == [(1, 9, 5)]
 
 
 def test_a_request_for_this_broker_ends_here_and_its_reply_takes_the_reverse_route():
@@ -128,7 +173,7 @@ def test_requests_whose_routes_are_found_leave_in_order_as_the_budget_pays_for_t
     assert not host.routed()
     while not host.routed():
         assert host.air.advance(10)
-    assert charges.recovery == pytest.approx(fetch_airtime(host.load, request()))
+    assert charges.recovery == pytest.approx(request_airtime(host.load, request()))
     host.run(5)
     assert [message.publisher for _, message in host.routed()] == [7, 8, 9]
 

@@ -10,6 +10,7 @@ from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.log_server import MAX_BATCH_BYTES
 from roamcast.node.layers.durable.scheduler import (
     LOADED_DELAY,
+    MAX_BUDGET_WAIT,
     MAX_PAUSE,
     MESSAGE_BYTES,
     MIN_BATCH_BYTES,
@@ -116,16 +117,35 @@ def test_the_streams_take_turns_unless_their_requests_wait_for_a_route(has_route
     assert node.request_times == pytest.approx(times)
 
 
-def test_a_request_pays_for_a_full_batch_in_advance_and_gets_the_unused_part_back():
+def test_a_reply_is_paid_for_only_when_it_arrives():
     node = LoneSubscriber(is_linked=False)
     airtime = node.budget.load.unicast_airtime
     charges = Charges(node.budget)
     node.receive(2)
     asking = airtime(MESSAGE_BYTES + len(node.requests[0].filters))
-    assert charges.recovery == pytest.approx(asking + airtime(MIN_BATCH_BYTES))
+    assert charges.recovery == pytest.approx(asking)
     reply = node.answer(entry(1, size=300))
     assert charges.recovery == pytest.approx(asking + airtime(len(wire.encode_message(reply))))
     assert charges.speculation == 0
+
+
+@pytest.mark.parametrize("holds_events", [False, True])
+def test_only_a_stream_that_holds_events_asks_for_the_smallest_batches_despite_a_debt(holds_events):
+    node = LoneSubscriber()
+    node.budget.charge(1000.0)
+    charges = Charges(node.budget)
+    if holds_events:
+        node.receive(9)
+    else:
+        node.hear(heartbeat(9))
+    node.run(REORDER_DELAY)
+    for sequence in (1, 2):
+        node.run(MAX_BUDGET_WAIT + 2 * MIN_PAUSE)
+        assert len(node.requests) == sequence * holds_events
+        if holds_events:
+            node.answer(entry(sequence), end=(1, 9))
+    assert [request.max_bytes for request in node.requests] == [MIN_BATCH_BYTES] * 2 * holds_events
+    assert charges.recovery == 0
 
 
 def test_a_probe_is_speculation_on_every_hop_and_for_every_subscriber_and_is_not_repeated():

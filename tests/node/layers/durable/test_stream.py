@@ -296,9 +296,10 @@ def test_a_short_wait_does_not_begin_anew_with_each_event_of_a_backlog():
 
 # ---- timeout or congestion
 def ration_requests(node, count):
-    """Let the recovery budget give turns only until this number of requests is sent. Return the refused turns."""
+    """Let the recovery budget give turns for only this number of further requests. Return the refused turns."""
     refused = []
-    node.budget.request = lambda action: action() if len(node.requests) < count else refused.append(action)
+    limit = len(node.requests) + count
+    node.budget.request = lambda action: action() if len(node.requests) < limit else refused.append(action)
     return refused
 
 
@@ -329,9 +330,10 @@ def test_a_stream_that_has_had_no_room_to_ask_tries_again_before_the_wait_ends()
     refused = ration_requests(node, 0)
     node.receive(2)
     node.run(MAX_WAIT - RETRY_MARGIN - 1)
+    unpaid = len(node.requests)
     ration_requests(node, MIN_REQUESTS)
     refused[-1]()
-    assert not node.requests
+    assert len(node.requests) == unpaid
     assert_output_after(node, RETRY_MARGIN + 1, ["timeout between 1.0 and 1.2", "1.2"])
 
 

@@ -31,7 +31,7 @@ def core():
         arrived=[],
         recovery_sizes=[],
     )
-    node_stub.send = lambda node, message, failed: node_stub.relayed.append((node, message, failed))
+    node_stub.send = lambda node, message, failed, force, tries=None: node_stub.relayed.append((node, message, failed))
     node_stub.dropped = node_stub.drops.append
     node_stub.routed_message = lambda route, message: node_stub.arrived.append((route, message))
     node_stub.source_router = SourceRouter(node_stub, node_stub, node_stub, node_stub.recovery_sizes.append)
@@ -125,7 +125,7 @@ def test_an_invalid_fragment_is_dropped(core):
 
 
 def test_a_message_can_be_passed_on_along_a_longer_route(core):
-    core.source_router.extend((5, 1, LOCAL, 9), MESSAGE)
+    core.source_router.extend((5, 1, LOCAL, 9), MESSAGE, lambda: None)
     assert [(node, message) for node, message, _ in core.relayed] == [(9, wire.Routed((5, 1, LOCAL, 9), MESSAGE))]
 
 
