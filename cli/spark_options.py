@@ -33,17 +33,14 @@ def _remote(args: argparse.Namespace) -> str | None:
     return remote
 
 
-def lazy_session(args: argparse.Namespace, message: str) -> Callable[..., object]:
-    """Return a getter of the Spark session. Its first call prints `message` and starts the session.
-
-    The getter takes the size of the captures to read (bytes), if that is the session's purpose.
-    """
+def lazy_session(args: argparse.Namespace, message: str) -> Callable[[], object]:
+    """Return a getter of the Spark session. Its first call prints `message` and starts the session."""
     from roamcast.analysis.spark.session import get_session
 
     @cache
-    def session(input_bytes: int | None = None) -> object:
+    def session() -> object:
         check(args)
         info(message)
-        return get_session(master=args.master, remote=args.remote, input_bytes=input_bytes)
+        return get_session(master=args.master, remote=args.remote)
 
     return session

@@ -4,8 +4,8 @@
   packets; `headers`, `airtime` and `datagrams` decode them; `decode` builds the table `frames`,
   and `signal` the table `signals`.
 - The messages of an emulated run, for diagrams and traces: `sent` finds datagrams, and `messages` unwraps them.
-- Aggregation: `reduction` is the kernel per bucket of frames, and `links` that per sender. `spark.capture_tables`
-  defines DataFrames over their rows, `spark.capture_jobs` runs them, and `store` keeps the frames as Parquet.
+- Aggregation: `stages` lists the steps, which `spark.capture_jobs` runs. `reduction` is the kernel per bucket of
+  frames, and `links` that per sender; `events`, `disagreements` and `totals` build the tables. `store` keeps frames.
 - Results: `summary` holds the collected tables, `checks` derives warnings, and `text` formats both
   for `spark.capture_commands`.
 """

@@ -43,9 +43,14 @@ def split_captures(captures: CaptureSet, receptions: bool = True) -> list[Captur
     return splits
 
 
+def partition_size(total: int, parallelism: int) -> int:
+    """Return the bytes that each task should get of an input of this size (bytes)."""
+    return min(max(total // parallelism + 1, MIN_PARTITION_BYTES), pcap.SPLIT_BYTES)
+
+
 def partition(sizes: Sequence[int], parallelism: int) -> list[list[int]]:
     """Pack splits of these sizes (bytes) into partitions, in order, and return the indices of each."""
-    target = min(max(sum(sizes) // parallelism + 1, MIN_PARTITION_BYTES), pcap.SPLIT_BYTES)
+    target = partition_size(sum(sizes), parallelism)
     partitions: dict[int, list[int]] = {}
     position = 0
     for index, size in enumerate(sizes):

@@ -1,19 +1,15 @@
 """The table `frames` in a run's own warehouse. It has its own commit marker, because only `ingest` writes it."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import groupby
-from operator import itemgetter
 from typing import Any
 
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from roamcast.analysis.captures.decode import COMMENTS, SCHEMA, Column
 from roamcast.analysis.captures.files import CaptureSet
-from roamcast.analysis.io.filesystem import remove_tree, write_atomic
+from roamcast.analysis.io.filesystem import AnyPath, remove_tree, write_atomic
 from roamcast.analysis.io.run import Run
-from roamcast.analysis.io.warehouse import RunTables, Warehouse, input_fingerprint
+from roamcast.analysis.io.warehouse import RunTables, Warehouse, input_fingerprint, read_batches
 
 TABLE = "frames"
 MARKER = "_captures.json"  # Parquet readers skip names that start with an underscore
@@ -63,15 +59,12 @@ def commit(captures: CaptureSet, inputs: str, **metadata: Any) -> None:
     write_atomic(tables.folder(TABLE) / MARKER, json.dumps(marker))
 
 
-def write_partition(batches: Iterable[pa.RecordBatch], targets: Mapping[str, RunTables], part: int) -> None:
-    """Write a partition of frames as one file per run. Each run's rows must be contiguous."""
+def write_bucket(tables: RunTables, bucket: int, frames: pa.Table) -> None:
+    """Write a bucket of frames as one file, which thus has all copies of its datagrams. Raises OSError."""
+    with tables.writer(TABLE, SCHEMA, bucket, COMMENTS) as append:
+        append(frames)
 
-    def by_run() -> Iterator[tuple[str, pa.RecordBatch]]:
-        for batch in batches:
-            for run_id in batch["run_id"].unique().to_pylist():
-                yield run_id, batch.filter(pc.equal(batch["run_id"], run_id)).select(SCHEMA.names)
 
-    for run_id, pieces in groupby(by_run(), itemgetter(0)):
-        with targets[run_id].writer(TABLE, SCHEMA, part, COMMENTS) as append:
-            for _, batch in pieces:
-                append(pa.table(batch).cast(SCHEMA))
+def read_bucket(path: AnyPath, schema: pa.Schema) -> pa.Table:
+    """Return a file of `write_bucket`. `schema` is as for `decode.decode_payloads`. Raises OSError."""
+    return pa.concat_tables(read_batches(path, schema.names)).select(schema.names).cast(schema).combine_chunks()

@@ -13,14 +13,11 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcast.analysis.captures.datagrams import ENCRYPTED, TRUNCATED
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL
 
 type Row = dict[str, Any]
 type Periods = list[list[int]]  # as in `links.SCHEMA`
-DELIVERED = "events delivered from other hosts"
-UNRECORDED = "datagrams of a node without records"
 _HEARING = (
     *("receiver", "sender", "frames", "signal_median", "signal_weak", "beacons", "beacons_missed", "loss"),
     *("datagrams", "datagrams_missed", "said", "first", "last"),
@@ -37,7 +34,7 @@ class CaptureSummary:
     """The results for one capture set. Times are s since the start of the run or, without a run, since 1970."""
 
     captures: CaptureSet
-    aggregates: Mapping[str, pa.Table]  # by function of `spark.capture_tables`
+    aggregates: Mapping[str, pa.Table]  # see `stages.finish`
 
     @cached_property
     def tables(self) -> dict[str, pa.Table]:
@@ -54,12 +51,12 @@ class CaptureSummary:
 
     @cached_property
     def links(self) -> list[Row]:
-        """The rows of `tables.links`."""
+        """The rows of `totals.link_table`."""
         return list(self.aggregates["links"].to_pylist())
 
     @cached_property
     def profile(self) -> list[Row]:
-        """The rows of `tables.profile` for valid frames."""
+        """The rows of `totals.profile` for valid frames."""
         return list(self.aggregates["profile"].filter(pc.field("valid")).to_pylist())
 
     @property
@@ -142,25 +139,11 @@ def _may_overlap(first: Periods | None, second: Periods | None) -> bool:
     return False
 
 
-def select_run(table: pa.Table, captures: CaptureSet) -> pa.Table:
-    """Return one capture set's rows of an aggregate, with `first` and `last` converted from ns to the run's time."""
-    table = table.filter(pc.field("run_id") == captures.run_id).drop_columns("run_id")
+def in_run_time(table: pa.Table, captures: CaptureSet) -> pa.Table:
+    """Return an aggregate with `first` and `last` converted from ns to the run's time."""
     start = round(1e9 * ((captures.run and captures.run.epoch) or 0.0))
     for index, name in enumerate(table.column_names):
         if name in ("first", "last"):
             elapsed = pc.subtract(table[name], start).cast(pa.float64(), safe=False)
             table = table.set_column(index, name, pc.divide(elapsed, 1e9))
     return table
-
-
-def relevant_disagreements(table: pa.Table, captures: CaptureSet) -> pa.Table:
-    """Keep the counts of the hosts that have a capture, and the datagrams of the nodes that left no records."""
-    recorded = captures.run.hosts.keys() - set(captures.run.missing_hosts) if captures.run else set()
-    hosts = captures.hosts
-    undecoded = {f"{name} messages sent" for name in (ENCRYPTED, TRUNCATED)}
-    if undecoded.intersection(table["what"].to_pylist()):  # only the numbers of datagrams can be compared
-        table = table.filter(pc.field("what").isin(["datagrams sent", UNRECORDED]))
-    keep = [
-        row["node"] not in recorded if row["what"] == UNRECORDED else row["node"] in hosts for row in table.to_pylist()
-    ]
-    return table.filter(pa.array(keep, pa.bool_()))

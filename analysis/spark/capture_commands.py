@@ -1,7 +1,6 @@
 """The work of `roamcast capture frames` and `ingest`. Both check all paths first, and raise AnalysisError."""
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -26,9 +25,7 @@ from roamcast.diagnostics import Diagnostic, warnings
 from roamcast.util.stages import stage
 
 FILES = "captures"  # the run id of captures that are given without a run
-type GetSession = Callable[
-    [int], Any
-]  # returns the SparkSession for an input of a size (bytes); called only if there is work
+type GetSession = Callable[[], Any]  # returns the SparkSession; called only if there is work
 
 
 def frames(
@@ -41,7 +38,7 @@ def frames(
     if out is not None and not out.parent.is_dir():
         raise AnalysisError(f"{out}: there is no folder {out.parent}; create it, or choose another with --out")
     with stage("start Spark"):
-        spark = get_session(_size(sets))
+        spark = get_session()
     for status in analyse_runs(spark, [captures.run for captures in sets if captures.run]):
         if status.error:
             yield checks.problem("", f"the records are not compared: {status.error}").format()
@@ -60,11 +57,10 @@ def ingest(paths: Sequence[PathLike], get_session: GetSession, secrets: Secrets 
     """Update the tables of runs, including `frames`, and yield status lines. Failed runs raise after all others."""
     sets = _read_runs([path for pattern in paths for path in expand(pattern)])
     sets = [captures._replace(secrets=secrets) for captures in sets]
-    session = partial(get_session, _size(sets))
-    statuses = analyse_runs(session, [captures.run for captures in sets if captures.run])
+    statuses = analyse_runs(get_session, [captures.run for captures in sets if captures.run])
     analysed = [(captures, status) for captures, status in zip(sets, statuses, strict=True) if not status.error]
     if pending := [captures for captures, _ in analysed if captures.captures and not store.is_usable(captures)]:
-        _ingest_frames(session(), pending)
+        _ingest_frames(get_session(), pending)
     for captures, status in analysed:
         marker = store.read_marker(captures) or {}
         if status.state == "unchanged" and captures not in pending:
@@ -118,12 +114,6 @@ def _read_runs(paths: Sequence[AnyPath]) -> list[CaptureSet]:
     return list(sets.values())
 
 
-def _size(sets: Sequence[CaptureSet]) -> int:
-    """Return the bytes in the captures, and in the records that they are compared with."""
-    logs = [log for captures in sets if captures.run for log in captures.run.logs]
-    return sum(captures.size for captures in sets) + sum(log.stat().st_size for log in logs)
-
-
 def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
     fingerprints = []
     for run in (captures.run for captures in sets if captures.run):
@@ -131,17 +121,17 @@ def _ingest_frames(spark: Any, sets: Sequence[CaptureSet]) -> None:
             store.clear(run)
             fingerprints.append(input_fingerprint(run))
     with running_jobs(spark):
-        capture_jobs.store_frames(spark, sets)
-        table, disagreements = capture_jobs.check_stored(spark, sets)
-    counts = {row["run_id"]: (row["frames"], row["malformed"], row["files"]) for row in table.to_pylist()}
-    for captures, fingerprint in zip(sets, fingerprints, strict=True):
-        total, malformed, files = counts.get(captures.run_id, (0, 0, []))
+        summaries = capture_jobs.summarize(spark, sets, max_events=0, stores_frames=True)
+    for summary, fingerprint in zip(summaries, fingerprints, strict=True):
+        captures = summary.captures
+        total, _, malformed = summary.counts
         diagnostics = list(checks.check_skipped(captures))
         if malformed:
+            files = sorted(summary.tables["malformed"]["file"].unique().to_pylist())
             message = f"{malformed:,} of {total:,} frames are malformed, in {enumerate_briefly(files)}"
             diagnostics.append(checks.problem("captures", message, "see `roamcast capture frames`"))
-        if captures.run_id in disagreements:
-            diagnostics += checks.check_disagreements(disagreements[captures.run_id])
+        if "disagreements" in summary.tables:
+            diagnostics += checks.check_disagreements(summary.tables["disagreements"])
         store.commit(captures, fingerprint, frames=total, warnings=[item.to_dict() for item in diagnostics])
 
 

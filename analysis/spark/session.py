@@ -56,12 +56,11 @@ def get_session(
     remote: str | None = None,
     *,
     cores: int | None = None,
-    input_bytes: int | None = None,
 ) -> SparkSession:
     """Return `spark`, else a session on `remote` or `master`, else this process's session, else a new one.
 
     A new session follows SPARK_REMOTE or `spark-submit`. Otherwise it is local, on `cores` processors (default: all):
-    on the shared server if a command can have that, or else embedded, and tuned for captures of `input_bytes`.
+    on the shared server if a command can have that, or else embedded.
     Raises AnalysisError if the server is unreachable, Spark cannot start, or it already runs on another master.
     """
     if spark is not None:
@@ -78,9 +77,9 @@ def get_session(
         requirements.check(master, remote)
         if remote:
             return _connect(remote)
-        is_default = master is None and input_bytes is None and embedded_environment.is_embedded(master)
+        is_default = master is None and embedded_environment.is_embedded(master)
         shared = shared_server.borrow(cores) if is_default else None
-        return shared or launch.start(master, cores, input_bytes=input_bytes)
+        return shared or launch.start(master, cores)
 
 
 def is_connect(spark: SparkSession) -> bool:

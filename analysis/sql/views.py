@@ -116,7 +116,7 @@ class Views:
             edges = [edge for run in self._runs for edge in run.keys["run.window"]]
             return from_arrow(self.spark, bins_table(min(edges), max(edges)))
         if name in CAPTURE_VIEWS:
-            from roamcast.analysis.spark import capture_tables
+            from roamcast.analysis.spark import capture_views
 
             folders = {
                 run.run_id: str(run.path.resolve()) for run in self._runs if run.path and _has_captures(run.path)
@@ -125,7 +125,7 @@ class Views:
                 if run.run_id not in folders:
                     remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
                     raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
-            return capture_tables.view(self.spark, name, folders)
+            return capture_views.view(self.spark, name, folders)
         if name in self._stored:
             earlier = [run.tables for run in self._runs if run.tables and is_earlier(run.marker)]
             return read_parquet(self.spark, catalog.partitions(self._runs, name), name, common_schema(earlier, name))

@@ -42,11 +42,11 @@ COMMANDS = {
         "Analysing (Spark) ...",
         {"start Spark", "analyse small runs"},
     ),
-    "ingest": (["capture", "ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "captures: stored frames"}),
+    "ingest": (["capture", "ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "read the captures"}),
     "frames": (
         ["capture", "frames", "kept/captures/1.pcap"],
         "Reading frames (Spark) ...",
-        {"start Spark", "captures: links"},
+        {"start Spark", "read the captures"},
     ),
     "sweep": (["sweep", "study.toml"], "2 of 2 runs", {"runs up to 2 seeds", "write the table"}),
     "collect": (

@@ -1,4 +1,4 @@
-"""Warnings about captures, from hand-written aggregates. spark/test_capture_tables.py checks them on Spark's."""
+"""Warnings about captures, from hand-written aggregates. spark/test_capture_jobs.py checks them on Spark's."""
 
 import pyarrow as pa
 import pytest

@@ -3,8 +3,7 @@
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.captures import reduction
-from roamcast.analysis.captures.decode import SCHEMA
+from roamcast.analysis.captures import links, reduction
 from tests.analysis.support import captures as build
 from tests.analysis.support.captures import SECOND, data_message, datagram, event_message, message, radiotap
 
@@ -18,10 +17,9 @@ def reduce(tmp_path):
         tables = []
         for name, frames in captures.items():
             table = build.decode_bytes(tmp_path, build.pcap(frames, 127, start=(starts or {}).get(name, 0)))
-            table = table.set_column(0, "capture", pa.repeat(name, len(table)))
-            tables.append(table.append_column("run_id", pa.repeat("run", len(table))))
-        rows = reduction.reduce_frames(pa.concat_tables(tables), reduction.result_schema(SCHEMA, [part]))
-        return rows[part].to_pylist()
+            tables.append(table.set_column(0, "capture", pa.repeat(name, len(table))))
+        rows = reduction.reduce_frames(pa.concat_tables(tables))[part]
+        return rows if part == "copies" else rows.to_pylist()
 
     return reduce
 
@@ -30,7 +28,7 @@ def reduce(tmp_path):
 def link(reduce):
     def link(captures, receiver, sender=1, **options):
         """Return the known statistics of a link, from the frames of node 1."""
-        rows = reduction.reduce_sender(pa.Table.from_pylist(reduce("copies", captures, **options))).to_pylist()
+        rows = links.link_statistics(reduce("copies", captures, **options))
         own = [row for row in rows if (row["receiver"], row["sender"]) == (receiver, sender)]
         return {name: value for row in own for name, value in row.items() if value is not None}
 
@@ -130,10 +128,10 @@ def test_foreign_frames_count_by_witness_and_a_hosts_own_also_among_all_reports(
 def test_a_damaged_frame_is_a_defect_and_neither_a_report_nor_a_transmission(reduce):
     failed = build.transmit_report(build.ieee802_11(1, EVENT, 2), 6, failed=True)
     captures = {"1": [failed, sent(EVENT[:-1], 2), radiotap(2, build.hello(2, 1))]}
-    assert [pick(row, "target rate retries failed") for row in reduce("reports", captures)] == [
-        [build.mac(2).hex(":"), 6e6, 6, True]
+    assert [pick(row, "target rate retries failed") for row in reduce("rates", captures)] == [
+        [build.mac(2).hex(":"), 6e6, 6, 1]
     ]
-    assert [row["offset"] for row in reduce("defects", captures)] == [24 + 16 + len(failed)]
+    assert [row["first_offset"] for row in reduce("malformed", captures)] == [24 + 16 + len(failed)]
     assert sorted(pick(row, "sender captured_by_sender") for row in reduce("transmissions", captures)) == [
         [1, True],
         [2, False],

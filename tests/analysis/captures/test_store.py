@@ -1,7 +1,5 @@
 """The stored frames of runs, and when they stand in for the captures."""
 
-import pyarrow as pa
-
 from roamcast.analysis.captures import store
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.io.warehouse import input_fingerprint
@@ -11,11 +9,12 @@ BEACONS = build.pcap([build.ethernet(host, build.hello(host, 1)) for host in ran
 
 
 def ingested(folder):
-    """Return the runs a and b. Of each of two partitions, a has the first three frames, and b the last."""
+    """Return the runs a and b. Of each of two buckets, a has the first three frames, and b the last."""
     sets = {name: CaptureSet.of_run(build.field_run(folder / name, {"0.pcap": BEACONS}), name) for name in "ab"}
-    frames = build.decode_bytes(folder, BEACONS).add_column(0, "run_id", pa.array(list("aaab")))
+    frames = build.decode_bytes(folder, BEACONS)
     for part in (0, 1):
-        store.write_partition(frames.to_batches(2), {name: store.own_tables(sets[name]) for name in sets}, part)
+        store.write_bucket(store.own_tables(sets["a"]), part, frames[:3])
+        store.write_bucket(store.own_tables(sets["b"]), part, frames[3:])
     assert not any(map(store.is_usable, sets.values()))
     for captures in sets.values():
         store.commit(captures, input_fingerprint(captures.run), frames=8)

@@ -48,11 +48,11 @@ def test_silence_with_another_explanation_is_no_hidden_terminal(options):
     assert hidden(heard(1, 2), **options) == []
 
 
-def test_each_run_has_its_own_rows_in_its_own_time(tmp_path):
+def test_times_count_from_the_start_of_the_run(tmp_path):
     nanoseconds = SECOND * 10**9
-    table = pa.table({"run_id": ["a", "b"], "first": [nanoseconds + 250, 0], "last": [nanoseconds + 2 * 10**9, 0]})
+    table = pa.table({"first": [nanoseconds + 250], "last": [nanoseconds + 2 * 10**9]})
     captures = CaptureSet("a", [], field_run(tmp_path, {}))
-    assert summary.select_run(table, captures).to_pylist() == [{"first": 250e-9, "last": 2.0}]
+    assert summary.in_run_time(table, captures).to_pylist() == [{"first": 250e-9, "last": 2.0}]
 
 
 def test_more_frames_than_records_are_normal_only_for_what_was_sent():

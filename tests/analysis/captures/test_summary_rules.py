@@ -5,7 +5,7 @@ from pathlib import Path
 import pyarrow as pa
 import pytest
 
-from roamcast.analysis.captures import summary, text
+from roamcast.analysis.captures import disagreements, summary, text
 from roamcast.analysis.captures.files import Capture, CaptureSet
 from tests.analysis.support.histories import rows
 from tests.analysis.support.in_memory import run_of
@@ -55,6 +55,6 @@ def test_the_text_has_only_columns_with_values_and_no_comma_in_an_id(found):
 @pytest.mark.parametrize(("more", "kept"), [([], [0, 1, 3]), ([(0, "TRUNCATED messages sent")], [0, 3])])
 def test_counts_are_compared_for_hosts_with_a_capture_and_only_datagrams_if_some_are_unreadable(more, kept):
     counts = [(0, "datagrams sent"), (1, "HELLO messages sent"), (2, "datagrams sent")]
-    counts += [(2, summary.UNRECORDED), (1, summary.UNRECORDED), *more]
+    counts += [(2, disagreements.UNRECORDED), (1, disagreements.UNRECORDED), *more]
     table = pa.Table.from_pylist(rows("node what", *counts))
-    assert summary.relevant_disagreements(table, captures(missing_hosts=(2,))) == table.take(kept)
+    assert disagreements.relevant(table, captures(missing_hosts=(2,))) == table.take(kept)

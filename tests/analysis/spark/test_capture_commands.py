@@ -12,13 +12,13 @@ import pyarrow as pa
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.captures import checks, store
+from roamcast.analysis.captures import checks, store, text
 from roamcast.analysis.captures.files import CaptureSet
 from roamcast.analysis.captures.pcap import FILE_HEADER
 from roamcast.analysis.captures.summary import CaptureSummary
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.warehouse import Warehouse
-from roamcast.analysis.spark import capture_commands, capture_jobs, capture_tables, pcap_source
+from roamcast.analysis.spark import capture_commands, capture_jobs, capture_views, pcap_source
 from roamcast.analysis.spark.scheduling import RunStatus
 from roamcast.emulation import runner
 from roamcast.emulation.addresses import ipv4
@@ -120,23 +120,10 @@ def test_rotated_files_are_one_capture_and_a_damaged_one_refuses_nothing(tmp_pat
     assert [capture.name for capture in captures.captures] == ["walk", "walk"]
 
 
-def test_spark_is_sized_for_the_captures_and_the_records(tmp_path):
-    class Started(Exception):
-        pass
-
-    def get_session(size: int):
-        raise Started(size)
-
-    run = build.field_run(tmp_path, {"1.pcap": SNIFFED})
-    with pytest.raises(Started) as started:
-        next(capture_commands.frames([run.path], get_session))
-    assert started.value.args == (len(SNIFFED) + sum(log.stat().st_size for log in run.path.rglob("*.jsonl")),)
-
-
 @pytest.mark.expensive
 def test_frames_are_stored_until_a_capture_changes(ingested, folder, tmp_path):
     run = shutil.copytree(folder / "damaged", tmp_path / "damaged")
-    status, *warnings = capture_commands.ingest([run], lambda size: pytest.fail("needs no Spark"))
+    status, *warnings = capture_commands.ingest([run], lambda: pytest.fail("needs no Spark"))
     assert "nothing has changed" in status
     assert warnings
     assert set(warnings) <= set(ingested.stderr.splitlines())
@@ -151,10 +138,21 @@ def test_the_airtime_view_equals_the_full_analysis(spark, folder, output, monkey
         captures.run.path.name: captures.run_id
         for captures in capture_commands.find_capture_sets([folder / run for run in RUNS])
     }
-    view = capture_tables.view(spark, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
+    view = capture_views.view(spark, "airtime", {ids[run]: folder / run for run in RUNS}).toPandas()
     for run in RUNS:
         actual = view[view.run_id == ids[run]].drop(columns="run_id").set_index("type")
         pd.testing.assert_frame_equal(actual, output(run, "airtime").set_index("type"), check_like=True)
+
+
+@pytest.mark.expensive
+def test_the_tables_of_a_run_do_not_depend_on_the_groups_of_nodes_and_events(spark, folder, output, monkeypatch):
+    monkeypatch.setattr(capture_jobs, "GROUP_BYTES", 10_000)
+    runs = "damaged", "dsss"  # with stored frames and without
+    sets = capture_commands.find_capture_sets([folder / run for run in runs])
+    for run, summary in zip(runs, capture_jobs.summarize(spark, sets), strict=True):
+        assert summary.captures.size > 5 * capture_jobs.GROUP_BYTES
+        for name, table in summary.tables.items():
+            pd.testing.assert_frame_equal(text.sort_table(name, table).to_pandas(), output(run, name))
 
 
 @pytest.mark.expensive
@@ -164,7 +162,7 @@ def test_the_frames_view_has_the_time_of_each_run_and_the_hosts(spark, tmp_path)
         link_break(tmp_path / name)
         manifest = tmp_path / name / "run/manifest.json"
         manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"epoch": start}))
-    view = capture_tables.view(spark, "frames", {name: tmp_path / name / "run" for name in starts})
+    view = capture_views.view(spark, "frames", {name: tmp_path / name / "run" for name in starts})
     frames = view.select("run_id", "time", "t", "capture", "host", "destination", "broadcast", "recipient").toPandas()
     assert list(frames["t"]) == pytest.approx(list(frames["time"] / 1e9 - frames["run_id"].map(starts)), abs=1e-5)
     assert list(frames["host"]) == list(frames["capture"].astype(int))
@@ -181,7 +179,7 @@ def test_the_number_of_jobs_does_not_grow_with_the_runs(spark, folder):
     jobs = []
     for count in (2, 40):
         context.setJobGroup(f"airtime of {count}", "")
-        view = capture_tables.view(spark, "airtime", {str(index): folder / "limited" for index in range(count)})
+        view = capture_views.view(spark, "airtime", {str(index): folder / "limited" for index in range(count)})
         assert len({row.run_id for row in view.collect()}) == count
         jobs.append(len(context.statusTracker().getJobIdsForGroup(f"airtime of {count}")))
     assert jobs[0] == jobs[1] > 0
@@ -223,28 +221,31 @@ def test_ingest_reports_each_run_and_decodes_again_only_with_keys(tmp_path, monk
     ]
     keys = []
 
-    def check_stored(spark, sets):
+    def summarize(spark, sets, **options):
         [captures] = sets
         keys.append(captures.secrets)
-        counts = {"run_id": captures.run_id, "frames": 1200, "malformed": 3, "files": ["1.pcap"]}
+        summary = mock.Mock(CaptureSummary, captures=captures, counts=(1200, 1100, 3))
         difference = {"node": 1, "what": "datagrams sent", "records": 10, "frames": 9}
-        return pa.Table.from_pylist([counts]), {captures.run_id: pa.Table.from_pylist([difference])}
+        summary.tables = {
+            "malformed": pa.table({"file": ["1.pcap"]}),
+            "disagreements": pa.Table.from_pylist([difference]),
+        }
+        return [summary]
 
     def ingest(secrets=()):
         lines = []
         with pytest.raises(AnalysisError, match="^no events$"):
-            lines += capture_commands.ingest([damaged, run.path, bare], lambda size: None, secrets)
+            lines += capture_commands.ingest([damaged, run.path, bare], lambda: None, secrets)
         return lines
 
     monkeypatch.setattr(capture_commands, "analyse_runs", lambda session, runs: statuses)
     monkeypatch.setattr(capture_commands, "running_jobs", nullcontext)
-    monkeypatch.setattr(capture_jobs, "store_frames", lambda spark, sets: None)
-    monkeypatch.setattr(capture_jobs, "check_stored", check_stored)
+    monkeypatch.setattr(capture_jobs, "summarize", summarize)
     first, *warnings, last = lines = ingest()
     assert first == f"{run.path}: records, and 1,200 frames of 2 captures"
     assert last == f"{bare}: records, and no captures"
     texts = "2.pcap.xz", "3 of 1,200 frames are malformed, in 1.pcap", "10 recorded, 9 captured"
-    assert all(text in warning for text, warning in zip(texts, warnings, strict=True))
+    assert all(part in warning for part, warning in zip(texts, warnings, strict=True))
     assert ingest() == [f"{run.path}: nothing has changed since it was ingested", *warnings, last]
     assert ingest((b"key",)) == lines
     assert keys == [(), (b"key",)]
@@ -276,4 +277,4 @@ def test_a_numbered_file_is_a_sniffers_capture_and_follows_the_runs(tmp_path):
 
 def test_a_view_of_frames_needs_a_run_with_captures(tmp_path):
     with pytest.raises(AnalysisError, match="the view airtime needs captures"):
-        capture_tables.view(None, "airtime", {"a": build.field_run(tmp_path, {}).path, "b": tmp_path / "discarded"})
+        capture_views.view(None, "airtime", {"a": build.field_run(tmp_path, {}).path, "b": tmp_path / "discarded"})

@@ -13,7 +13,7 @@ from pyspark import SparkConf
 
 import roamcast
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.spark import launch, sizing
+from roamcast.analysis.spark import launch
 
 ROOT = str(Path(roamcast.__file__).absolute().parents[1])
 
@@ -38,16 +38,15 @@ def refused(monkeypatch):
     return start
 
 
-def test_the_embedded_spark_gets_its_cores_and_size_and_listens_only_on_loopback(refused):
-    error, settings, variables = refused(cores=3, archive_to=Path("/a b/java.jsa"), input_bytes=sizing.MIN_OPTIMIZED)
+def test_the_embedded_spark_gets_its_cores_and_listens_only_on_loopback(refused):
+    error, settings, variables = refused(cores=3, archive_to=Path("/a b/java.jsa"))
     assert error == "Spark does not start on local[3]: java.net.BindException: in use"
     assert settings["spark.driver.bindAddress"] == settings["spark.driver.host"] == "127.0.0.1"
-    assert (settings["spark.ui.enabled"], settings["spark.sql.codegen.wholeStage"]) == ("false", "true")
+    assert (settings["spark.ui.enabled"], settings["spark.sql.codegen.wholeStage"]) == ("false", "false")
     assert settings["spark.executorEnv.PYTHONPATH"] == variables["PYTHONPATH"]
     assert "SPARK_CONF_DIR" not in variables
     options = shlex.split(settings["spark.driver.extraJavaOptions"])
     assert "-XX:ArchiveClassesAtExit=/a b/java.jsa" in options
-    assert [option for option in options if "TieredStopAtLevel" in option][-1].endswith("=4")  # Java takes the last.
 
 
 @pytest.mark.parametrize(("master", "address"), [("spark://127.0.0.2:7077", "127.0.0.1"), ("yarn", None)])

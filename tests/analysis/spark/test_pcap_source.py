@@ -9,7 +9,7 @@ from pyspark.sql.datasource import CaseInsensitiveDict
 
 from roamcast.analysis.captures import decode, scan
 from roamcast.analysis.captures.files import CaptureSet, list_captures
-from roamcast.analysis.spark import pcap_source
+from roamcast.analysis.spark import parcels, pcap_source
 from tests.analysis.support import captures as build
 
 
@@ -51,9 +51,9 @@ def test_each_frame_goes_into_one_bucket_with_the_other_copies_of_its_datagram()
     whole = [build.hello(5, counter) for counter in range(1, 30)]
     payloads = [*whole, *(payload[:-2] for payload in whole), *[None] * 20]
     frames = pa.table({"payload": payloads, "offset": range(len(payloads))})
-    buckets = list(pcap_source._divide(frames, 3))
-    assert [bucket for bucket, _ in buckets] == [0, 1, 2]
-    offsets = [batch["offset"].to_pylist() for _, batch in buckets]
+    packed = parcels.pack(0, {"frames": pcap_source._with_hashes(frames)}, 3, {"frames": "hash"})
+    assert packed["group"].to_pylist() == [0, 1, 2]
+    offsets = [parcels.unpack([parcel])["frames"]["offset"].to_pylist() for parcel in packed.to_pylist()]
     assert sorted(offset for own in offsets for offset in own) == list(range(len(payloads)))
     for own in offsets:
         assert all(offset + len(whole) in own for offset in own if offset < len(whole))

@@ -138,9 +138,8 @@ def test_a_lost_worker_has_its_own_error_and_a_server_without_memory_is_not_reus
     ("options", "variable", "expected"),
     [
         ({"cores": 2}, "", ("shared", 2)),
-        ({"cores": 3}, "", ("started", None, 3, None)),
-        ({"cores": 2, "input_bytes": 0}, "", ("started", None, 2, 0)),
-        ({"cores": 2, "master": "local"}, "sc://exported", ("started", "local", 2, None)),
+        ({"cores": 3}, "", ("started", None, 3)),
+        ({"cores": 2, "master": "local"}, "sc://exported", ("started", "local", 2)),
         ({}, "sc://exported", "sc://exported"),
         ({"remote": "sc://given"}, "sc://exported", "sc://given"),
     ],
@@ -151,7 +150,7 @@ def test_a_new_session_is_where_the_user_asks_and_shared_only_by_default(monkeyp
     monkeypatch.setattr(session, "_current_session", lambda: None)
     monkeypatch.setattr(session, "_connect", str)
     monkeypatch.setattr(shared_server, "borrow", lambda cores: ("shared", cores) if cores == 2 else None)
-    monkeypatch.setattr(launch, "start", lambda master, cores, input_bytes: ("started", master, cores, input_bytes))
+    monkeypatch.setattr(launch, "start", lambda master, cores: ("started", master, cores))
     assert get_session(**options) == expected
 
 

@@ -3,14 +3,15 @@
 import struct
 from ipaddress import ip_address
 
+import pyarrow as pa
 import pytest
 from pandas.testing import assert_frame_equal
 
-from roamcast.analysis.captures import text
+from roamcast.analysis.captures import text, totals
 from roamcast.analysis.captures.checks import check_captures
 from roamcast.analysis.captures.files import CaptureSet, list_captures
 from roamcast.analysis.captures.pcap import FILE_HEADER
-from roamcast.analysis.spark import capture_tables, pcap_source
+from roamcast.analysis.spark import capture_jobs, pcap_source
 from roamcast.analysis.spark.capture_jobs import summarize
 from roamcast.node import wire
 from roamcast.node.schema.ieee80211 import Phy
@@ -223,7 +224,16 @@ def test_one_sniffer_gives_every_table(summaries, rows):
 
 
 def test_the_tables_do_not_depend_on_the_buckets(spark, summaries, monkeypatch):
-    cases = ("walk", "three links", "report and sniffer", "foreign by hosts", "foreign by sniffers")
+    cases = (
+        "walk",
+        "three links",
+        "report and sniffer",
+        "foreign by hosts",
+        "foreign by sniffers",
+        "sack",
+        "overheard",
+    )
+    monkeypatch.setattr(capture_jobs, "GROUP_BYTES", 100)
     monkeypatch.setattr(pcap_source, "BUCKET_BYTES", 50)
     for case, divided in zip(cases, summarize(spark, [summaries[case].captures for case in cases]), strict=True):
         assert divided.counts == summaries[case].counts
@@ -315,17 +325,15 @@ def test_the_report_states_its_assumptions(summaries):
     assert not list(text.describe_rates(summaries["walk"]))
 
 
-def test_a_parts_own_message_counts_for_the_family_of_its_purpose(spark):
+def test_a_parts_own_message_counts_for_the_family_of_its_purpose():
     families = {
         "STRATEGY_CONTROL:repair.Motion": "tree",
         "STRATEGY_CONTROL:handoff.Notice": "handoff",
         "STRATEGY_CONTROL:repair": "subscriptions",  # a strategy's class of that name
         "RREQ": "tree",
     }
-    messages = ", ".join(f"named_struct('type', '{name}', 'bytes', 10)" for name in families)
-    transmission = spark.sql(
-        f"SELECT 'a' AS run_id, array({messages}) AS messages, string(NULL) AS foreign_kind, int(NULL) AS witness, "
-        "1 AS attempts, 40 AS bytes, 90 AS frame_bytes, true AS wireless, "
-        "1e-3 AS airtime, 1e-3 AS first_attempt_airtime"
-    )
-    assert {row.type: row.family for row in capture_tables.airtime(transmission).collect()} == families
+    messages = [{"type": name, "bytes": 10} for name in families]
+    transmission = {"messages": messages, "sender": 1, "foreign_kind": "", "witness": "", "wireless": True}
+    transmission |= {"attempts": 1, "bytes": 40, "frame_bytes": 90, "airtime": 1e-3, "first_attempt_airtime": 1e-3}
+    table = totals.airtime(totals.partial_airtime(pa.Table.from_pylist([transmission])))
+    assert {row["type"]: row["family"] for row in table.to_pylist()} == families
