@@ -1,16 +1,15 @@
 """The messages in a run's captures, without their envelopes. The hosts' own datagrams need no validation."""
 
 import re
-from bisect import bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 import cbor2
 
 from roamcast.analysis.captures import datagrams
-from roamcast.analysis.captures.sent import Sent, find_sent
+from roamcast.analysis.captures.sent import Sent, Span, find_sent
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.wire import wire_of
 from roamcast.node.schema.description import Wire
@@ -46,7 +45,7 @@ class _Number(NamedTuple):
     counters: tuple[int, ...]
 
 
-def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float, float]]) -> list[Message] | None:
+def read_messages(run: Run, types: Collection[str], spans: Sequence[Span]) -> list[Message] | None:
     """Return the messages of these types that were sent within any of the spans (s), in order of time.
 
     Returns None if the run has no captures, or if some have reached their size limit. Raises OSError.
@@ -55,27 +54,16 @@ def read_messages(run: Run, types: Collection[str], spans: Sequence[tuple[float,
     folder = "control" if (run.path / "control").is_dir() else "captures"
     wire = wire_of(run)
     unwrapper = Unwrapper(wire)
-    is_in_span = _span_test(spans)
     wanted = {*types, *_FRAGMENTS}
 
-    def is_wanted(t: float, payload: bytes) -> bool:
-        return is_in_span(t) and not wanted.isdisjoint(unwrapper.types(payload))
+    def is_wanted(payload: bytes) -> bool:
+        return not wanted.isdisjoint(unwrapper.types(payload))
 
-    found = find_sent(run, folder, is_wanted, _routine_body(wire))
+    found = find_sent(run, folder, is_wanted, spans, _routine_body(wire))
     if found is None:
         return None
     messages = [message for sent in found for message in unwrapper.unwrap(sent) if message.type in types]
     return sorted(messages, key=lambda message: message.t)
-
-
-def _span_test(spans: Sequence[tuple[float, float]]) -> Callable[[float], bool]:
-    bounds: list[float] = []  # the start and end of each span, with overlapping ones merged
-    for start, end in sorted(spans):
-        if bounds and start <= bounds[-1]:
-            bounds[-1] = max(bounds[-1], end)
-        else:
-            bounds += start, end
-    return lambda t: bisect_right(bounds, t) % 2 == 1
 
 
 def _routine_body(wire: Wire) -> bytes:

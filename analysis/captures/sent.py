@@ -5,11 +5,14 @@ as `scan` does for any capture, would slow down every report. So this module sea
 datagrams, and leaves the decoding of the few that matter to its callers.
 """
 
+import math
 import mmap
 import re
 import struct
-from collections.abc import Callable, Iterator
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import accumulate, chain, islice, pairwise
 from typing import NamedTuple
 
 from roamcast.analysis.captures.datagrams import HEADER_BYTES
@@ -17,6 +20,10 @@ from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.wire import wire_of
 
+type Span = tuple[float, float]  # s; without its end
+ALWAYS = -math.inf, math.inf
+BLOCK_BYTES = 256 << 10  # of a capture, which are either searched or skipped
+MAX_DISORDER = 5.0  # s between the timestamps of a datagram's copies, and by which a capture's may step back
 _RECORD_HEADER = struct.Struct("<IIII")  # seconds, nanoseconds, and twice the frame's size
 _ETHERNET_BYTES = 14
 _UDP_BYTES = 8
@@ -35,9 +42,13 @@ class Sent(NamedTuple):
 
 
 def find_sent(
-    run: Run, folder: str, is_wanted: Callable[[float, bytes], bool], skipped_body: bytes = b"(?!)"
+    run: Run,
+    folder: str,
+    is_wanted: Callable[[bytes], bool],
+    spans: Sequence[Span] = (ALWAYS,),
+    skipped_body: bytes = b"(?!)",
 ) -> list[Sent] | None:
-    """Return the datagrams whose time (s) and payload `is_wanted` accepts, in order of time for each sender.
+    """Return the datagrams of these `spans` whose payload `is_wanted` accepts, in order of time for each sender.
 
     Those whose body starts with the pattern `skipped_body` are passed over quickly. Returns None if the run has no
     captures in this `folder`, or if they may lack frames. Raises OSError.
@@ -48,31 +59,60 @@ def find_sent(
         return None
     header = wire_of(run).header
     prefix = re.escape(header.magic + bytes([header.version])) + b"."  # with any flags
+    any_header = re.compile(prefix + b".{12}", re.DOTALL)  # the sender, its epoch and its counter
     epoch = round((run.epoch or 0.0) * 1e9)
     addresses: dict[int, bytes] = {}  # by host
     destinations: dict[bytes, bytes] = {}  # by the datagram's header, like `found`
     found: dict[bytes, Sent] = {}
+    is_in_span = _overlap_test(spans)
+    regions = {}  # by host
     for host, path in paths.items():
-        pattern = b"%b%b.{8}(?!%b)" % (prefix, re.escape(host.to_bytes(4)), skipped_body)  # any epoch and counter
+        own = re.compile(b"%b%b.{8}(?!%b)" % (prefix, re.escape(host.to_bytes(4)), skipped_body), re.DOTALL)
         with _mapped(path) as capture:
-            for stamp, source, destination, payload in _packets(capture, pattern):
+            regions[host] = list(_regions(capture, any_header, epoch, is_in_span))
+            for _, source, _, _ in islice(_packets(capture, own, 0, len(capture)), 1):
+                addresses[host] = source
+            for stamp, source, destination, payload in chain(*(_packets(capture, own, *one) for one in regions[host])):
                 t = (stamp - epoch) / 1e9
-                is_own = addresses.setdefault(host, source) == source  # Another host may forge or repeat the header.
-                if is_own and is_wanted(t, payload):
+                is_own = source == addresses[host]  # Another host may forge or repeat the header.
+                if is_own and is_in_span(t, t) and is_wanted(payload):
                     key = payload[:HEADER_BYTES]
                     destinations.setdefault(key, destination)
                     found.setdefault(key, Sent([], host, None, payload, [])).times.append(t)
     if not found:
         return []
 
-    any_header = re.compile(prefix + b".{12}", re.DOTALL)
     for host, path in paths.items():
         with _mapped(path) as capture:
-            for key in found.keys() & any_header.findall(capture):
+            headers = chain(*(any_header.findall(capture, *region) for region in regions[host]))
+            for key in found.keys() & headers:
                 if found[key].sender != host:
                     found[key].receivers.append(host)
     hosts = {address: host for host, address in addresses.items()}
     return [sent._replace(recipient=hosts.get(destinations[key])) for key, sent in found.items()]
+
+
+def _overlap_test(spans: Sequence[Span]) -> Callable[[float, float], bool]:
+    """Return a test whether any of the spans has a moment between two times (s)."""
+    starts = sorted(start for start, _ in spans)
+    latest_ends = list(accumulate((end for _, end in sorted(spans)), max, initial=-math.inf))
+    return lambda first, last: first < latest_ends[bisect_right(starts, last)]
+
+
+def _regions(
+    capture: mmap.mmap | bytes, any_header: re.Pattern[bytes], epoch: int, is_in_span: Callable[[float, float], bool]
+) -> Iterator[tuple[int, int]]:
+    """Yield the first and last offset of each block that is near a span. A capture is in order of time."""
+    marks = [(0, -math.inf)]  # the offsets and times (s) of some datagrams
+    while match := any_header.search(capture, marks[-1][0] + BLOCK_BYTES):
+        packet = next(_packets(capture, any_header, match.start(), len(capture)), None)
+        if packet is None:
+            break
+        marks.append((match.start(), (packet[0] - epoch) / 1e9))
+    marks.append((len(capture), math.inf))
+    for (first, start), (last, end) in pairwise(marks):
+        if is_in_span(start - MAX_DISORDER, end + MAX_DISORDER):
+            yield first, last
 
 
 @contextmanager
@@ -85,9 +125,14 @@ def _mapped(path: AnyPath) -> Iterator[mmap.mmap | bytes]:
             yield content
 
 
-def _packets(capture: mmap.mmap | bytes, pattern: bytes) -> Iterator[tuple[int, bytes, bytes, bytes]]:
-    """Yield the time (ns since 1970), both IP addresses and the payload of each datagram that starts so."""
-    for match in re.finditer(pattern, capture, re.DOTALL):
+def _packets(
+    capture: mmap.mmap | bytes, pattern: re.Pattern[bytes], first: int, last: int
+) -> Iterator[tuple[int, bytes, bytes, bytes]]:
+    """Yield the time (ns since 1970), both IP addresses and the payload of each datagram that starts so.
+
+    `first` and `last` are the offsets (bytes) between which to search.
+    """
+    for match in pattern.finditer(capture, first, last):
         start = match.start()
         for ether_type, ip_bytes, address_offset, address_bytes in _IP_VERSIONS:
             ip = start - _UDP_BYTES - ip_bytes

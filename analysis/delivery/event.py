@@ -57,14 +57,19 @@ class Event:
         self.source, self.epoch, self.sequence = map(int, id.split("."))
         self.incarnation = id.rpartition(".")[0]  # "source.epoch"
         self.kinds = records.keys()
-        self._records = {kind: list(map(_RECORD_TYPES[kind]._make, rows)) for kind, rows in records.items()}
+        self._plain = records
+        self._named: dict[str, list[Record]] = {}  # on demand, because only a loss needs most kinds
         self.deliveries: dict[Client, list[Record]] = {}  # the records `delivered`, earliest first
         for delivery in sorted(self.records("delivered")):
             self.deliveries.setdefault((delivery.node, delivery.client), []).append(delivery)
 
     def records(self, kind: str) -> Sequence[Record]:
         """Return the records of one kind, as named tuples of EVENT_FIELDS."""
-        return self._records.get(kind, ())
+        if kind not in self._plain:
+            return ()
+        if kind not in self._named:
+            self._named[kind] = list(map(_RECORD_TYPES[kind]._make, self._plain[kind]))
+        return self._named[kind]
 
 
 class PublishedEvent(Event):

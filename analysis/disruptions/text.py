@@ -1,9 +1,8 @@
 """A row of the table `disruptions` in words."""
 
+import math
 from collections.abc import Iterable, Mapping
 from typing import Any
-
-import pandas as pd
 
 # By `kind`, or by `cause` where that tells more.
 _BREAKS = {
@@ -41,7 +40,7 @@ def costliest[R: Mapping[str, Any]](rows: Iterable[R]) -> list[R]:
 
 def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
     """Without radio links, and in runs of earlier releases, nothing tells what was avoidable."""
-    if pd.isna(row["avoidable_pairs"]):
+    if row["avoidable_pairs"] is None or math.isnan(row["avoidable_pairs"]):
         return row["lost_expected_pairs"], row["delayed_pairs"]
     return row["avoidable_pairs"], row["avoidable_delay"]
 

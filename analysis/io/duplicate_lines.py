@@ -24,7 +24,8 @@ def find_duplicates(splits: Sequence[FileSplit], owners: Iterable[int]) -> Dupli
         for split in (split for split in splits if split.owner == owner):
             for lines in read_blocks([split]):
                 parsed = records.parse(lines)
-                for row, t, kind, text in zip(lines.row.tolist(), parsed.t, parsed.kind, lines.text, strict=True):
+                columns = lines.row, parsed.t, parsed.kind, lines.text
+                for row, t, kind, text in zip(*(column.tolist() for column in columns), strict=True):
                     if kind is not None:
                         detector.add((split, row), t, kind, text)
         if positions := detector.found():

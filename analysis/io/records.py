@@ -5,9 +5,8 @@ would not do, because two kinds may give a field different types (`from` is a ho
 """
 
 import json
-import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import cache, reduce
 from typing import NamedTuple
 
@@ -31,13 +30,13 @@ _ATTRIBUTE_VALUE = parse_record_type("value")  # a union: exactly one field is s
 _SCALARS = {"int": pa.int64(), "float": pa.float64(), "text": pa.string(), "bool": pa.bool_()}
 _HEADER = pa.schema([("t", pa.float64()), ("node", pa.int64()), ("kind", pa.string())])
 # Possibly two values on one line, which Arrow would read as two rows.
-_CONCATENATED = re.compile(rb"\}[ \t\r]*[^\s,}\]]")
+_CONCATENATED = r"\}[ \t\r]*[^\s\v,}\]]"
 
 
 class Lines(NamedTuple):
     """Consecutive lines of record files. All fields have one element per line."""
 
-    text: list[bytes]  # stripped and not empty
+    text: pa.BinaryArray  # stripped and not empty
     owner: np.ndarray  # the node whose file holds the line
     block: np.ndarray  # see LINE
     row: np.ndarray
@@ -48,7 +47,7 @@ class ParsedLines(NamedTuple):
 
     t: np.ndarray  # s; NaN without a valid header
     node: np.ndarray  # NO_NODE without a valid header
-    kind: np.ndarray  # str; None if the line is malformed or misplaced
+    kind: pa.StringArray  # null if the line is malformed or misplaced
     misplaced: np.ndarray  # the record is in another node's file
     tables: dict[str, pa.Table]  # the records of each known kind, with `table_schema`
     defects: Counter[str]  # of the malformed records of known kinds, such as "repair_ended.cause is missing"
@@ -79,35 +78,41 @@ def table_schema(kind: str) -> pa.Schema:
 
 def parse(lines: Lines) -> ParsedLines:
     """Parse and validate lines. Unknown fields are ignored, and a malformed line affects no other."""
-    count = len(lines.text)
-    t = np.full(count, np.nan)
-    node = np.full(count, NO_NODE)
-    kind = np.full(count, None, dtype=object)
-    for headers, rows in _read_json(lines.text, _object_rows(lines.text), _HEADER):
-        valid = _valid_headers(headers)
-        rows = rows[valid]
-        headers = headers.filter(valid)
-        t[rows] = headers["t"]
-        node[rows] = headers["node"]
-        kind[rows] = headers["kind"].to_numpy()
+    t, node, kind = _parse_headers(lines.text)
     misplaced = (node != lines.owner) & (node != NO_NODE)
-    kind[misplaced] = None
+    is_valid = (node != NO_NODE) & ~misplaced
 
     tables = {}
     defects: Counter[str] = Counter()
-    encoded = pa.array(kind, pa.string()).dictionary_encode(null_encoding="encode")
+    encoded = pc.if_else(is_valid, kind, None).dictionary_encode(null_encoding="encode")
     for code, name in enumerate(encoded.dictionary.to_pylist()):
         if name in schemas():
             candidates = np.flatnonzero(encoded.indices.to_numpy() == code)
             fields, rows = _parse_fields(name, lines.text, candidates, defects)
-            kind[np.setdiff1d(candidates, rows, assume_unique=True)] = None
+            is_valid[candidates] = False
+            is_valid[rows] = True
             line = pa.StructArray.from_arrays([lines.block[rows], lines.row[rows]], fields=list(LINE))
             tables[name] = pa.table([t[rows], node[rows], line, *fields], schema=table_schema(name))
-    return ParsedLines(t, node, kind, misplaced, tables, defects)
+    return ParsedLines(t, node, pc.if_else(is_valid, kind, None), misplaced, tables, defects)
+
+
+def _parse_headers(text: pa.BinaryArray) -> tuple[np.ndarray, np.ndarray, pa.StringArray]:
+    """Return `t`, `node` and `kind` of each line."""
+    t = np.full(len(text), np.nan)
+    node = np.full(len(text), NO_NODE)
+    kinds = [pa.array([], pa.string())]
+    for headers, rows in _read_json(text, _object_rows(text), _HEADER):
+        valid = _valid_headers(headers)
+        headers = headers.filter(valid)
+        t[rows[valid]] = headers["t"]
+        node[rows[valid]] = headers["node"]
+        kinds += headers["kind"].chunks
+    kind = pc.replace_with_mask(pa.nulls(len(text), pa.string()), pa.array(node != NO_NODE), pa.concat_arrays(kinds))
+    return t, node, kind
 
 
 def _parse_fields(
-    kind: str, text: Sequence[bytes], candidates: np.ndarray, defects: Counter[str]
+    kind: str, text: pa.BinaryArray, candidates: np.ndarray, defects: Counter[str]
 ) -> tuple[list[pa.ChunkedArray], np.ndarray]:
     """Return the columns of the valid records among the `candidates`, and their indices in `text`.
 
@@ -134,14 +139,14 @@ def _parse_fields(
         tables.append(table.filter(valid))
         accepted.append(rows[valid.to_numpy(zero_copy_only=False)])
     for row in np.flatnonzero(is_mistyped).tolist():
-        defects.update(_type_defects(kind, text[row]))
+        defects.update(_type_defects(kind, text[row : row + 1]))
     return pa.concat_tables(tables).columns[1:], np.concatenate(accepted)
 
 
-def _type_defects(kind: str, line: bytes) -> Iterator[str]:
+def _type_defects(kind: str, line: pa.BinaryArray) -> Iterator[str]:
     """Yield a defect for each field whose value Arrow cannot read as the field's type."""
     for field in schemas()[kind]:
-        if not any(_read_json([line], np.array([0]), pa.schema([field]))):
+        if not any(_read_json(line, np.array([0]), pa.schema([field]))):
             yield f"{kind}.{field.name} has the wrong type"
 
 
@@ -176,12 +181,12 @@ def _in_range(values: pa.Array, low: float, high: float) -> pa.Array:
     return pc.fill_null(pc.and_(pc.greater_equal(values, low), pc.less_equal(values, high)), False)
 
 
-def _object_rows(text: Sequence[bytes]) -> np.ndarray:
+def _object_rows(text: pa.BinaryArray) -> np.ndarray:
     """Return the indices of the lines that may hold exactly one JSON object."""
-    rows = [row for row, line in enumerate(text) if line[:1] == b"{" and line[-1:] == b"}"]
-    if _CONCATENATED.search(b"\n".join(text)):
-        rows = [row for row in rows if not _CONCATENATED.search(text[row]) or _is_json(text[row])]
-    return np.array(rows, dtype=np.int64)
+    is_object = np.array(pc.and_(pc.starts_with(text, "{"), pc.ends_with(text, "}")))
+    for row in pc.indices_nonzero(pc.match_substring_regex(text, _CONCATENATED)).to_pylist():
+        is_object[row] &= _is_json(text[row].as_py())
+    return np.flatnonzero(is_object)
 
 
 def _is_json(line: bytes) -> bool:
@@ -192,12 +197,13 @@ def _is_json(line: bytes) -> bool:
     return True
 
 
-def _read_json(text: Sequence[bytes], rows: np.ndarray, schema: pa.Schema) -> Iterator[tuple[pa.Table, np.ndarray]]:
+def _read_json(text: pa.BinaryArray, rows: np.ndarray, schema: pa.Schema) -> Iterator[tuple[pa.Table, np.ndarray]]:
     """Yield tables of those `rows` of `text` that have the types of `schema`, each with its row indices.
 
     Arrow rejects a whole buffer for one bad line, so bad lines are isolated by bisection.
     """
-    buffer = b"\n".join([text[row] for row in rows.tolist()])
+    selected = text if len(rows) == len(text) else text.take(rows)
+    buffer = pc.binary_join(pa.ListArray.from_arrays([0, len(rows)], selected), b"\n")[0].as_buffer()
     try:
         table = pa.json.read_json(
             pa.BufferReader(buffer),

@@ -57,45 +57,46 @@ def partition_files(
 
 def read_blocks(splits: Sequence[FileSplit]) -> Iterator[Lines]:
     """Yield the non-empty lines of the splits, in blocks of about BLOCK_BYTES. The last block may be empty."""
-    text: list[bytes] = []
-    origins: list[tuple[FileSplit, list[int]]] = []
+    pieces: list[Lines] = []
     size = 0
     for split in splits:
-        next_row = 0
+        first_row = 0
         for chunk in _read_chunks(split):
-            lines = [line for raw in chunk.split(b"\n") if (line := raw.strip(b" \t\r"))]
-            _upgrade_lines(lines, split.upgrade)
-            rows = list(range(next_row, next_row + len(lines)))
+            text = _upgrade_lines(_split_lines(chunk), split.upgrade)
+            rows = np.arange(first_row, first_row + len(text))
+            first_row += len(text)
             if split.skipped_rows:
-                rows = [row for row in rows if row not in split.skipped_rows]
-            text += [lines[row - next_row] for row in rows]
-            origins.append((split, rows))
-            next_row += len(lines)
+                is_kept = ~np.isin(rows, list(split.skipped_rows))
+                text = text.filter(is_kept)
+                rows = rows[is_kept]
+            pieces.append(Lines(text, np.full(len(rows), split.owner), np.full(len(rows), split.start), rows))
             size += len(chunk)
             if size >= BLOCK_BYTES:
-                yield _block(text, origins)
-                text = []
-                origins = []
+                yield _join(pieces)
+                pieces = []
                 size = 0
-    yield _block(text, origins)
+    yield _join(pieces)
 
 
-def _upgrade_lines(lines: list[bytes], upgrade: RunUpgrade) -> None:
-    """Give the records of an earlier format today's names, in place. Only the lines with an old name are parsed."""
-    if pattern := upgrade.outdated_line:
-        is_outdated = pc.match_substring_regex(pa.array(lines, pa.binary()), pattern)
-        for row in pc.indices_nonzero(is_outdated).to_pylist():
-            lines[row] = upgrade.line(lines[row])
+def _split_lines(chunk: bytes) -> pa.BinaryArray:
+    lines = pc.split_pattern(pa.array([chunk], pa.binary()), b"\n").values
+    stripped = pc.ascii_trim(lines.view(pa.string()), " \t\r").view(pa.binary())
+    return stripped.filter(pc.not_equal(stripped, b""))
 
 
-def _block(text: list[bytes], origins: list[tuple[FileSplit, list[int]]]) -> Lines:
-    counts = [len(rows) for _, rows in origins]
-    return Lines(
-        text,
-        owner=np.array([split.owner for split, _ in origins], np.int64).repeat(counts),
-        block=np.array([split.start for split, _ in origins], np.int64).repeat(counts),
-        row=np.array([row for _, rows in origins for row in rows], np.int64),
-    )
+def _upgrade_lines(text: pa.BinaryArray, upgrade: RunUpgrade) -> pa.BinaryArray:
+    """Give the records of an earlier format today's names. Only the lines with an old name are parsed."""
+    if not upgrade.outdated_line:
+        return text
+    is_outdated = pc.match_substring_regex(text, upgrade.outdated_line)
+    upgraded = map(upgrade.line, text.filter(is_outdated).to_pylist())
+    return pc.replace_with_mask(text, is_outdated, pa.array(upgraded, pa.binary()))
+
+
+def _join(pieces: Sequence[Lines]) -> Lines:
+    no_lines = Lines(pa.array([], pa.binary()), *np.zeros((3, 0), np.int64))
+    texts, *numbers = zip(no_lines, *pieces, strict=True)
+    return Lines(pa.concat_arrays(texts), *map(np.concatenate, numbers))
 
 
 def _read_chunks(split: FileSplit) -> Iterator[bytes]:

@@ -4,8 +4,7 @@ The summaries of consecutive blocks are combined by concatenation, so a file may
 """
 
 import zlib
-from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 import numpy as np
 import pyarrow as pa
@@ -90,9 +89,9 @@ def summarize_block(lines: Lines, parsed: ParsedLines, max_gap: float) -> Iterat
         yield "defects", pa.table({"defect": list(parsed.defects), "n": list(parsed.defects.values())})
     yield "segments", _incarnation_segments(lines, parsed)
     yield "repeat_candidates", _repeat_candidates(lines, parsed)
-    rows = np.flatnonzero(parsed.kind.astype(bool))
+    rows = np.flatnonzero(parsed.kind.is_valid())
     yield "ascending_spans", _spans(lines, parsed, rows, np.diff(parsed.t[rows]) < 0)
-    rows = np.flatnonzero((parsed.kind == "traffic") | (parsed.kind == "node_started"))
+    rows = np.flatnonzero(_has_kind(parsed, ["traffic", "node_started"]))
     yield "reporting_spans", _spans(lines, parsed, rows, np.diff(parsed.t[rows]) > max_gap)
     for kind, table in parsed.tables.items():
         yield from summarize_records(kind, table)
@@ -121,9 +120,13 @@ def count_records(table: pa.Table, keys: list[str], sums: list[str], maxima: lis
     return groups.aggregate(aggregates).rename_columns(["node", *keys, "n", *sums, *maxima])
 
 
+def _has_kind(parsed: ParsedLines, kinds: Collection[str]) -> np.ndarray:
+    return np.asarray(pc.is_in(parsed.kind, pa.array(list(kinds), pa.string())))
+
+
 def _count_lines(lines: Lines, parsed: ParsedLines) -> pa.Table:
     """Return the number of lines `n` and their latest time `t`, by `node`, `kind`, `owner` and `misplaced`."""
-    keys = {"kind": pa.array(parsed.kind, pa.string()), "owner": lines.owner, "misplaced": parsed.misplaced}
+    keys = {"kind": parsed.kind, "owner": lines.owner, "misplaced": parsed.misplaced}
     return count_records(pa.table({"node": parsed.node, "t": parsed.t, **keys}), list(keys), [], ["t"])
 
 
@@ -134,7 +137,7 @@ def _spans(lines: Lines, parsed: ParsedLines, rows: np.ndarray, breaks: np.ndarr
     """
     breaks = breaks | (np.diff(lines.owner[rows]) != 0)
     first, last = np.r_[rows[:1], rows[1:][breaks]], np.r_[rows[:-1][breaks], rows[-1:]]
-    kind = pa.array(parsed.kind[first], pa.string())
+    kind = parsed.kind.take(first)
     return pa.table({"owner": lines.owner[first], "first": parsed.t[first], "last": parsed.t[last], "kind": kind})
 
 
@@ -143,23 +146,21 @@ def _repeat_candidates(lines: Lines, parsed: ParsedLines) -> pa.Table:
 
     Unless the time steps back, only a block's first and last instant can recur elsewhere.
     """
-    unique_kinds = UNIQUE_KINDS | DELIVERY_KINDS
-    rows = np.flatnonzero([kind in unique_kinds for kind in parsed.kind.tolist()])
-    text = [lines.text[row] for row in rows.tolist()]
+    rows = np.flatnonzero(_has_kind(parsed, UNIQUE_KINDS | DELIVERY_KINDS))
+    text = lines.text.take(rows)
     t = parsed.t[rows]
-    selected = np.isin(t, [*t[:1], *t[-1:]])
-    if len(occurrences := Counter(text)) < len(text):
-        selected |= [occurrences[line] > 1 for line in text]
-    crc = pa.array([zlib.crc32(lines.text[row]) for row in rows[selected]], pa.int64())
+    codes = text.dictionary_encode().indices.to_numpy()
+    selected = np.isin(t, [*t[:1], *t[-1:]]) | (np.bincount(codes)[codes] > 1)
+    crc = pa.array(map(zlib.crc32, text.filter(selected).to_pylist()), pa.int64())
     return pa.table({"owner": lines.owner[rows[selected]], "t": t[selected], "crc": crc})
 
 
 def _incarnation_segments(lines: Lines, parsed: ParsedLines) -> pa.Table:
     """Divide the nodes' files at each start and stop. Return each segment's `node`, first `line` and `last` time."""
-    known = np.array([kind in parsed.tables for kind in parsed.kind.tolist()], dtype=bool)
+    known = _has_kind(parsed, parsed.tables)
     times = np.where(known & (lines.owner >= 0), parsed.t, -np.inf)
     new_split = (np.diff(lines.owner, prepend=NO_NODE) != 0) | (np.diff(lines.block, prepend=-1) != 0)
-    starts = np.flatnonzero(new_split | (parsed.kind == "node_started") | (parsed.kind == "node_stopped"))
+    starts = np.flatnonzero(new_split | _has_kind(parsed, ["node_started", "node_stopped"]))
     last = np.maximum.reduceat(times, starts)
     starts = starts[last >= 0]
     last = last[last >= 0]

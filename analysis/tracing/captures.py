@@ -26,7 +26,7 @@ def captured_transmissions(run: Run, event: str) -> list[Transmission]:
     """Return the transmissions of an event that the hosts' captures hold. Raises OSError."""
     is_encrypted = run.scenario.get("node", {}).get("encryption")
     encoded_id = b"" if is_encrypted else b"".join(cbor2.dumps(int(number)) for number in event.split("."))
-    candidates = find_sent(run, "captures", lambda _, payload: encoded_id in payload) or []
+    candidates = find_sent(run, "captures", lambda payload: encoded_id in payload) or []
     unwrapper = Unwrapper(wire_of(run))
     copies = []
     for sent in sorted(candidates, key=lambda sent: sent.times):

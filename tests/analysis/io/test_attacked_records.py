@@ -4,6 +4,7 @@ import json
 import sys
 
 import numpy as np
+import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import records, run
@@ -55,7 +56,7 @@ def fields(kind: str) -> dict:
 def read(entries: list[dict], owner: int = 0) -> list[str | None]:
     lines = [json.dumps({"t": 1.0, "node": owner, **record}).encode() for record in entries]
     zeros = np.zeros(len(lines), dtype=np.int64)
-    return list(records.parse(records.Lines(lines, zeros + owner, zeros, zeros)).kind)
+    return records.parse(records.Lines(pa.array(lines), zeros + owner, zeros, zeros)).kind.tolist()
 
 
 def test_the_analysis_reads_the_extremes_of_every_kind():

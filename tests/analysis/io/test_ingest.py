@@ -54,7 +54,7 @@ def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
     monkeypatch.setattr(splits, "MAX_LINE_BYTES", 128)
     (tmp_path / "0.jsonl").write_bytes(b"first\n" + bytes(10_000) + b"\nlast\n")
     [partition] = splits.partition_files([tmp_path / "0.jsonl"])
-    first, zeros, last = (line for block in splits.read_blocks(partition) for line in block.text)
+    first, zeros, last = (line for block in splits.read_blocks(partition) for line in block.text.tolist())
     assert (first, last) == (b"first", b"last")
     assert len(zeros) <= 64 + 128
 

@@ -79,7 +79,11 @@ MALFORMED = [
 
 def parse(lines: list[bytes]) -> records.ParsedLines:
     count = len(lines)
-    return records.parse(records.Lines(lines, np.full(count, 3), np.zeros(count, dtype=np.int64), np.arange(count)))
+    return records.parse(
+        records.Lines(
+            pa.array(lines, pa.binary()), np.full(count, 3), np.zeros(count, dtype=np.int64), np.arange(count)
+        )
+    )
 
 
 @pytest.mark.parametrize("group_size", [1, 2, 7])
@@ -91,7 +95,9 @@ def test_a_malformed_line_affects_no_other(group_size):
         lines += [VALID, *bad, VALID]
         expected += ["neighbor_up", *[None] * len(bad), "neighbor_up"]
     result = parse(lines)
-    assert dict(zip(enumerate(lines), result.kind, strict=True)) == dict(zip(enumerate(lines), expected, strict=True))
+    assert dict(zip(enumerate(lines), result.kind.tolist(), strict=True)) == dict(
+        zip(enumerate(lines), expected, strict=True)
+    )
     rows = result.tables["neighbor_up"].to_pylist()
     assert [row["line"]["row"] for row in rows] == [at for at, kind in enumerate(expected) if kind]
     assert {(row["t"], row["node"], row["neighbor"], row["epoch"]) for row in rows} == {(1.5, 3, 1, 2)}
@@ -117,7 +123,7 @@ PUBLISHED = {"t": 1, "node": 3, "kind": "published", "client": "a", "event": "3.
 )
 def test_an_attribute_needs_exactly_one_valid_value(value):
     lines = [json.dumps(PUBLISHED | {"attributes": [{"name": "a", "value": v}]}).encode() for v in ({"x": "ab"}, value)]
-    assert list(parse(lines).kind) == ["published", None]
+    assert parse(lines).kind.tolist() == ["published", None]
 
 
 LINK = {"link": "1-2.0000000a", "neighbor": 2}
@@ -160,7 +166,7 @@ DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recover
 def test_collect_and_analyse_accept_the_same_values(tmp_path, record, name, values, invalid):
     lines = [json.dumps({"t": 1.0, "node": 0, **record, name: value}).encode() for value in values + invalid]
     zeros = np.zeros(len(lines), dtype=np.int64)
-    analysed = [kind is not None for kind in records.parse(records.Lines(lines, zeros, zeros, zeros)).kind]
+    analysed = records.parse(records.Lines(pa.array(lines), zeros, zeros, zeros)).kind.is_valid().tolist()
     (tmp_path / "0.jsonl").write_bytes(b"\n".join(lines) + b"\n")
     collected = [line.record is not None for line in logs.read(tmp_path / "0.jsonl")]
     assert analysed == collected == [True] * len(values) + [False] * len(invalid)

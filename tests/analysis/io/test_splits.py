@@ -18,7 +18,7 @@ def paths(tmp_path):
 
 def lines_of(partitions):
     blocks = [block for partition in partitions for block in splits.read_blocks(partition)]
-    return [line for block in blocks for line in zip(block.owner.tolist(), block.text, strict=True)]
+    return [line for block in blocks for line in zip(block.owner.tolist(), block.text.tolist(), strict=True)]
 
 
 @pytest.mark.parametrize("block_bytes", [1, 2, 5, 100])
@@ -42,5 +42,9 @@ def test_a_line_belongs_to_the_split_that_has_its_first_byte(paths):
 def test_rows_keep_their_numbers_across_blocks_and_skipped_rows(paths, monkeypatch, block_bytes):
     monkeypatch.setattr(splits, "BLOCK_BYTES", block_bytes)
     split = splits.FileSplit(paths[0], 3, 0, len(FILES["3.jsonl"]), skipped_rows=frozenset({0, 2}))
-    rows = [row for block in splits.read_blocks([split]) for row in zip(block.row.tolist(), block.text, strict=True)]
+    rows = [
+        row
+        for block in splits.read_blocks([split])
+        for row in zip(block.row.tolist(), block.text.tolist(), strict=True)
+    ]
     assert rows == [(1, b"bcd"), (3, b"f")]
