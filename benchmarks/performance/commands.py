@@ -9,6 +9,7 @@ import argparse
 import math
 import os
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -18,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks import measured
-from benchmarks.performance import scenarios
+from benchmarks.performance import scenarios, traces
 from benchmarks.performance.floors import FLOORS, python
 from benchmarks.processes import measure
 from roamcast import compiled
@@ -58,6 +59,12 @@ def command(words: str, floor: str, makes: str = "", grows: bool = True) -> Step
     return Step(words, f"roamcast {words}", floor, makes, grows)
 
 
+def with_plug_in(setting: str) -> Step:
+    step = command(f"run ROAMING.toml --measure --set node.{setting}", BUILT_IN)
+    files = os.pathsep.join(map(str, sorted(measured.ROOT.glob("docs/examples/own-parts/*.py"))))
+    return step._replace(shell=f"ROAMCAST_ROUTING_PLUGINS={shlex.quote(files)} {step.shell}")
+
+
 def call(expression: str, floor: str, makes: str = "", grows: bool = True) -> Step:
     return Step(expression, python("import roamcast", f"roamcast.{expression}"), floor, makes, grows)
 
@@ -69,27 +76,36 @@ OUTCOMES = "pandas: read `outcomes`"
 RUNS = "pandas: read `runs`"
 MATPLOTLIB = "Matplotlib: draw a line"
 TSHARK = "tshark: count conversations"
+BUILT_IN = "the same with built-in parts"
+# A plug-in of each kind of part, from docs/examples/own-parts.
+PLUG_INS = ("parent_selection=lifetime", "broker_selection=margin", "handoff_protocol=ahead", "cache_eviction=expiry")
 QUERY = "SELECT reason, count(*) FROM outcomes GROUP BY 1"
 
 STEPS = [
     command("example park-30", PYTHON, grows=False),
+    command("example maodv", PYTHON, grows=False),
     command("doctor sim", SPARK, grows=False),
     command("check SCENARIO.toml", NUMPY),
     command("run SCENARIO.toml --no-analysis --out RUN", "", makes="RUN"),
     command("run SCENARIO.toml --measure", ""),
     command("run FLOWS.toml --measure --set node.strategy=olsr", "the same with AODV"),
+    *(with_plug_in(part) for part in PLUG_INS),
     command("run SCENARIO.toml", SPARK, grows=False),
     command("analyse RUN", "orjson: parse the records", makes="RUN"),
     command(f'sql RUN "{QUERY}"', SPARK),
     command('sql RUN "SELECT * FROM disruptions"', SPARK),
+    command('sql RUN "SELECT * FROM interruptions" --format json', SPARK),
     command("plot RUN --over distance", SPARK),
     command("explain RUN 2.1.3", OUTCOMES),
+    command("explain RUN", OUTCOMES),
+    command("explain RUN interruptions", OUTCOMES),
     command("explain RUN disruptions", OUTCOMES),
     command("explain RUN disruption-1", OUTCOMES),
     command("capture dissect RUN/captures/0.pcap", "tshark: print"),
     command("capture frames RUN", TSHARK),
     command("capture ingest RUN", TSHARK),
     command("sweep STUDY.toml --out STUDY", SPARK, makes="STUDY"),
+    command("advise base.toml --seeds $SEEDS", SPARK),
     command("compare STUDY", RUNS),
     command("compare STUDY --metric repairs.seconds:median", RUNS),
     command("plot STUDY", MATPLOTLIB),
@@ -106,14 +122,23 @@ STEPS = [
     command("trace inspect POSITIONS.csv", "pandas: read the positions"),
     command("trace contacts TRACE.movements --range 100 > CONTACTS.csv", NUMPY, makes="CONTACTS"),
     command("trace inspect CONTACTS.csv", "pandas: read the contacts"),
+    command("trace inspect SAMPLE.xlsx", "pandas: read the workbook"),
+    command("trace inspect SAMPLE.jsonl", "pandas: read the JSON Lines"),
+    command("trace inspect SAMPLE.fcd.parquet", "pandas: read SUMO's Parquet"),
+    command("trace inspect SAMPLE.netanim.xml", "ElementTree: parse the animation"),
+    command("trace inspect SAMPLE.ionrc", "pandas: read the contact plan"),
+    command("trace inspect SAMPLE.rangetest.csv", "pandas: read the range test"),
+    command("check GROUP.toml", "pandas: read the JSON Lines"),
     command("reproduce overlay", NUMPY, grows=False),
     call("run('SCENARIO.toml')", SPARK, grows=False),
     call("sweep('STUDY.toml')", SPARK, grows=False),
+    call("advise('base.toml', 'ADVICE', seeds='1-2')", SPARK, grows=False),
     call(
         "record(roamcast.Scenario('SCENARIO.toml', run={'journal': True}), 'JOURNAL')", "", makes="JOURNAL", grows=False
     ),
     command("journal JOURNAL/journals/0.journal", PYTHON, grows=False),
     call("load('RUN').to_pandas('outcomes')", OUTCOMES),
+    call("load('RUN').to_pandas('budget')", OUTCOMES),
     call("load('RUN').trace('2.1.3')", OUTCOMES),
     call("load('STUDY').delivery()", RUNS),
     call("load('STUDY').flows()", RUNS),
@@ -145,6 +170,9 @@ def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
     small = SIZES["small"]
     (folder / "SCENARIO.toml").write_text(scenarios.crowd(size.hosts, size.duration, seed))
     (folder / "FLOWS.toml").write_text(scenarios.crowd(size.hosts, size.duration, seed, scenarios.FLOWS))
+    (folder / "ROAMING.toml").write_text(scenarios.crowd(size.hosts, size.duration // 2, seed, scenarios.ROAMING))
+    (folder / "GROUP.toml").write_text(scenarios.crowd(small.hosts, small.duration, seed) + scenarios.GROUP)
+    traces.write_all(folder, size.trace_hosts, seed)
     (folder / "base.toml").write_text(scenarios.crowd(small.hosts, small.duration, seed))
     seeds = f"{seed}-{seed + size.study_seeds - 1}"
     (folder / "STUDY.toml").write_text(f'base = "base.toml"\nseeds = "{seeds}"\ngrid.radio.range = [130, 150]\n')
@@ -161,6 +189,7 @@ def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
         "ROAMCAST_SPARK_IDLE": "10",
         "ROAMCAST_CONTROL_SOCKET": str(folder / CONTROL),
         "SEED": str(seed),
+        "SEEDS": f"{seed}-{seed + size.study_seeds // 2}",
         "MODEL": f"--hosts {size.trace_hosts} --duration 3600 --seed {seed} --set area=[{side},{side}]",
     }
 

@@ -35,6 +35,17 @@ FLOORS = {
     ),
     "pandas: read the positions": python("import pandas", "pandas.read_csv('POSITIONS.csv')"),
     "pandas: read the contacts": python("import pandas", "pandas.read_csv('CONTACTS.csv')"),
+    "pandas: read the workbook": python("import pandas", "pandas.read_excel('SAMPLE.xlsx', engine='calamine')"),
+    "pandas: read the JSON Lines": python("import pandas", "pandas.read_json('SAMPLE.jsonl', lines=True)"),
+    "pandas: read SUMO's Parquet": python(
+        "import pandas, pyarrow.fs",
+        "pandas.read_parquet('SAMPLE.fcd.parquet', filesystem=pyarrow.fs.LocalFileSystem())",
+    ),
+    "ElementTree: parse the animation": python(
+        "import xml.etree.ElementTree as xml", "xml.parse('SAMPLE.netanim.xml')"
+    ),
+    "pandas: read the contact plan": python("import pandas", "pandas.read_csv('SAMPLE.ionrc', sep=' ')"),
+    "pandas: read the range test": python("import pandas", "pandas.read_csv('SAMPLE.rangetest.csv')"),
     "Matplotlib: draw a line": python(
         "from matplotlib.figure import Figure",
         "figure = Figure()",
@@ -45,4 +56,5 @@ FLOORS = {
     "tshark: count conversations": "mergecap -a -F pcap -w - RUN/captures/*.pcap | tshark -n -q -z conv,ip -r -",
     "tshark: print": "tshark -n -r RUN/captures/0.pcap",
     "the same with AODV": "roamcast run FLOWS.toml --measure --set node.strategy=aodv",
+    "the same with built-in parts": "roamcast run ROAMING.toml --measure",
 }

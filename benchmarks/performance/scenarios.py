@@ -11,6 +11,11 @@ PAYLOAD = 512  # bytes
 
 TOPICS = "workload = { kinds = 8, subscriptions = 2, publish_interval = 3, payload = 256 }"
 FLOWS = "workload.flows = { count = 8, every = 0.5, payload = 256 }"
+ROAMING = """
+workload = { kinds = 8, subscriptions = 2, publish_interval = 3, roam = [0, 1], positions = true }
+node = { strategy = "subscription" }
+"""
+GROUP = 'groups.walkers.mobility = { trace = "SAMPLE.jsonl" }'
 
 FADING = """
 run = { duration = 35, warm_up = 12, deadline = 5, seed = 23 }
