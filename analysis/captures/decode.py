@@ -107,19 +107,6 @@ UNDECODED = pa.schema(
 _NO_DATAGRAM = (None,) * len(datagrams.Datagram._fields)
 
 
-def decode_frames(
-    packets: Iterable[Packet],
-    capture: str,
-    rates: DefaultRates = DefaultRates(),
-    schema: pa.Schema = SCHEMA,
-    secrets: datagrams.Secrets = (),
-    wire: Wire | None = None,
-) -> Iterator[pa.RecordBatch]:
-    """Yield a row per packet, by both steps. `schema` and `wire` are as for `decode_payloads`."""
-    for batch in read_headers(packets, capture, rates):
-        yield decode_payloads(batch, schema, secrets, wire=wire)
-
-
 def read_headers(
     packets: Iterable[Packet], capture: str, rates: DefaultRates | None, file: str = "", schema: pa.Schema = UNDECODED
 ) -> Iterator[pa.RecordBatch]:

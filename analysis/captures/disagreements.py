@@ -8,8 +8,8 @@ import pyarrow.compute as pc
 from roamcast.analysis.captures import store
 from roamcast.analysis.captures.columns import COUNT, Tables, aggregate, each, explode, stack, with_columns
 from roamcast.analysis.captures.datagrams import ENCRYPTED, TRUNCATED
-from roamcast.analysis.captures.events import publishers
 from roamcast.analysis.captures.files import CaptureSet
+from roamcast.analysis.io.records import publishers
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 

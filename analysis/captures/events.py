@@ -11,6 +11,7 @@ import pyarrow.compute as pc
 
 from roamcast.analysis.captures.columns import aggregate, explode, only, stack, with_columns
 from roamcast.analysis.captures.headers import TO_HOST
+from roamcast.analysis.io.records import publishers
 from roamcast.node import schema
 
 _ACK_FIELD = "cumulative_ack"
@@ -96,8 +97,3 @@ def event_table(seen: pa.Table) -> pa.Table:
     reached = pa.array([sorted(nodes) or None for nodes in events["reached"].to_pylist()], pa.list_(pa.int64()))
     counts = {name: only(reached.is_valid(), events[name]) for name in _EVIDENCE}
     return with_columns(events, reached=reached, **counts).sort_by([("first", "ascending"), ("event", "ascending")])
-
-
-def publishers(events: pa.ChunkedArray) -> pa.ChunkedArray:
-    """Return the host in each event's id."""
-    return pc.list_element(pc.split_pattern(events, ".", max_splits=1), 0).cast(pa.int64())

@@ -2,15 +2,13 @@
 
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcast.analysis.captures.airtime import DefaultRates
 from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.wire import wire_beside, wire_of
-
-if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
-    from roamcast.node.schema.description import Wire
+from roamcast.node.schema.description import Wire
 
 # The pieces of a rotated capture are numbered by tcpdump (3.pcap1), logrotate (3.pcap.1), or dumpcap and editcap
 # (3_00001_20260101120000.pcap).

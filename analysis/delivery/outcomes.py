@@ -7,7 +7,7 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -33,10 +33,8 @@ from roamcast.analysis.network import medium, positions
 from roamcast.analysis.network.medium import TransmissionIndex
 from roamcast.analysis.network.roaming import AssociationIndex
 from roamcast.analysis.network.timeline import in_window, round_time
+from roamcast.mobility import Trajectory
 from roamcast.util.garbage_collection import paused_gc
-
-if TYPE_CHECKING:
-    from roamcast.mobility import Trajectory
 
 OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
@@ -168,7 +166,7 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
     """Yield the demands that begin in the measurement window."""
     config = state.config
     published = event.published
-    (start, end) = state.config.window
+    start, end = config.window
     if start <= published <= end:
         deadline = round_time(min(config.due(published), event.expires))
         yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
@@ -200,8 +198,9 @@ def _add_sequels(state: NetworkState, event: PublishedEvent, subscribers: Subscr
     for client, _ in _addressed(state, event, subscribers.expected(published, published), published, published):
         delivered = math.inf
         if deliveries := event.deliveries.get(client):
-            is_comparable = state.config.max_clock_offset(event.source, client[0]) != math.inf
-            delivered = max(deliveries[0].t, published) if is_comparable else published
+            delivered = max(deliveries[0].t, published)
+            if state.config.max_clock_offset(event.source, client[0]) == math.inf:
+                delivered = published
         totals.add_sequel((event.source, *client), delivered, published)
 
 
@@ -216,7 +215,7 @@ def _outcomes(
     """Yield the _ROW_FIELDS for each client at which the event is expected."""
     config = state.config
     source = event.source
-    (published, deadline, expected) = demand
+    published, deadline, expected = demand
     expected = _addressed(state, event, expected, round_time(published - config.grace), deadline)
     if not expected:
         return
@@ -224,22 +223,14 @@ def _outcomes(
     source_down = not state.uptime.was_up(source, published, deadline)
     hosts = [host for (host, _), _ in expected]
     arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.devices, hosts)
-    devices = state.devices
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
         earliest = max(arrivals.time.item(host), published)
         bound = earliest if earliest < math.inf else None
         connected = earliest == published
-        deliveries = event.deliveries.get(client, ())
-        delivered = hops = recovered = None
-        if deliveries:
-            first = deliveries[0]
-            delivered, hops, recovered = first.t, first.hops, first.recovered
-            if state.evidence and state.evidence.middleware:
-                hops = None
-            elif host != source:  # The nodes count only the links between brokers.
-                hops += (source in devices) + (host in devices)
+        distance = arrivals.hops.item(host) if connected else None
+        copies, delivered, hops, recovered = _deliveries(state, event, client)
         clock_error = config.max_clock_offset(source, host)
         subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)
         could_arrive = earliest if config.radio_known else published
@@ -259,9 +250,25 @@ def _outcomes(
                 totals.error_times.add(published)
         yield (
             event.id, host, name, source, published, kind, event.payload, host == source, node_down, subscriber_up,
-            source_down, delivered, hops, recovered, len(deliveries), bound, connected, in_time, latency, clock_error,
-            *loss, arrivals.hops.item(host) if connected else None,
+            source_down, delivered, hops, recovered, copies, bound, connected, in_time, latency, clock_error,
+            *loss, distance,
         )  # fmt: skip
+
+
+def _deliveries(
+    state: NetworkState, event: PublishedEvent, client: Client
+) -> tuple[int, float | None, int | None, bool | None]:
+    """Return the number of deliveries to a client, and the time (s), the `hops` and `recovered` of the first."""
+    if client not in event.deliveries:
+        return 0, None, None, None
+    deliveries = event.deliveries[client]
+    first = deliveries[0]
+    hops = first.hops
+    if state.evidence and state.evidence.middleware:
+        hops = None
+    elif first.node != event.source:  # The nodes count only the links between brokers.
+        hops += len(state.devices & {event.source, first.node})
+    return len(deliveries), first.t, hops, first.recovered
 
 
 def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
@@ -363,10 +370,9 @@ def _count_leavers(state: NetworkState, event: PublishedEvent, subscribers: Subs
     deadline = round_time(state.config.due(event.published))
     for client in subscribers.leaving(event.published, deadline):
         host, _ = client
-        if (near := hosts_within_limit(state, event)) is not None and host not in near:
-            continue
-        addressed = event.area is None or state.positions.was_in(event.area, host, event.published)
-        if addressed and host != event.source:
-            deliveries = event.deliveries.get(client, ())
+        near = hosts_within_limit(state, event)
+        is_near = near is None or host in near
+        is_in_area = event.area is None or state.positions.was_in(event.area, host, event.published)
+        if is_near and is_in_area and host != event.source:
             totals.counts["left"] += 1
-            totals.counts["left_served"] += any(delivery.t <= deadline for delivery in deliveries)
+            totals.counts["left_served"] += client in event.deliveries and event.deliveries[client][0].t <= deadline

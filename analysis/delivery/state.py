@@ -1,5 +1,6 @@
 """The network state against which events are evaluated. It is built once per run, and every task gets a copy."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
@@ -11,7 +12,6 @@ from roamcast.analysis.delivery.areas import PositionIndex
 from roamcast.analysis.delivery.evidence import Evidence, collect_evidence
 from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
 from roamcast.analysis.delivery.matching import FilterIndex
-from roamcast.analysis.delivery.retained import replacement_times
 from roamcast.analysis.delivery.safety import RecordedPublications
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows, strong_links
@@ -122,3 +122,15 @@ def _recorded_publications(run: Run, records: RecordSummary) -> RecordedPublicat
         first={} if sequences.empty else sequences.groupby("incarnation")["first"].min().to_dict(),
         last={} if sequences.empty else sequences.groupby("incarnation")["number"].max().to_dict(),
     )
+
+
+def replacement_times(records: pd.DataFrame) -> dict[str, float]:
+    """Return when (s) each value was replaced or cleared, or inf, by event id. `records` are of the kind `retained`."""
+    replaced: dict[str, float] = {}
+    next_change: dict[str, float] = {}
+    rows = sorted(iter_rows(records, "t", "event", "key", "clear"), key=lambda row: row[0])
+    for t, event, key, clear in reversed(rows):
+        if not clear:
+            replaced[event] = next_change.get(key, math.inf)
+        next_change[key] = t
+    return replaced

@@ -3,19 +3,19 @@
 import math
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from operator import attrgetter
+from typing import Any
 
 import pandas as pd
 
 from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.analysis.delivery.evidence import Evidence
 from roamcast.analysis.disruptions.episodes import Span, covered
+from roamcast.analysis.disruptions.waits import Wait, count_columns
 from roamcast.analysis.io.schema import arrow_schema
 
-if TYPE_CHECKING:
-    from roamcast.analysis.delivery.evidence import Evidence
-    from roamcast.analysis.disruptions.waits import Wait
-
 type Shares = dict[str, float]  # by part; they add up to 1
+_ALWAYS = -math.inf, math.inf
 # Any other reason, and a delay, leave the part to the phases of the pair's disruption.
 _PART_BY_REASON = {
     **dict.fromkeys(("link_broke", "node_down"), "detection"),
@@ -31,19 +31,25 @@ def split_budget(
     waits: Sequence[Wait], disruptions: pd.DataFrame, evidence: Evidence, radio_known: bool
 ) -> tuple[pd.DataFrame, dict[Wait, str]]:
     """Return the table `budget`, and each wait's part. A delay is shared among parts; its pair goes to the largest."""
-    known = list(PARTS)
-    if evidence.middleware or not radio_known:
-        known = ["unavoidable", "unknown"] if radio_known else ["unknown"]
+    is_detailed = radio_known and not evidence.middleware
+    known = ["unknown"]
+    if is_detailed:
+        known = list(PARTS)
+    elif radio_known:
+        known.append("unavoidable")
     totals = {part: dict.fromkeys(arrow_schema("budget").names[1:], 0.0) for part in known}
-    rows = {row["id"]: row for row in disruptions.to_dict("records")}
+    rows = disruptions.set_index("id").to_dict("index")
     parts = {}
-    for wait in sorted(waits, key=lambda wait: (wait.published, wait.source)):  # as the forest is quickest
-        shares = {"unknown" if wait.is_avoidable else "unavoidable": 1.0}
-        if wait.is_avoidable and len(known) == len(PARTS):
-            shares = _shares(wait, rows[wait.episode.id] if wait.episode else None, evidence)
-        part = parts[wait] = max(shares, key=shares.__getitem__)
-        totals[part]["delayed_pairs" if wait.in_time else "lost_pairs"] += 1
-        totals[part]["lost_expected_pairs"] += not wait.in_time and not wait.node_down
+    for wait in sorted(waits, key=attrgetter("published", "source")):  # as the forest is quickest
+        if not wait.is_avoidable:
+            shares = {"unavoidable": 1.0}
+        elif is_detailed:
+            shares = _shares(wait, wait.episode and rows[wait.episode.id], evidence)
+        else:
+            shares = {"unknown": 1.0}
+        parts[wait] = max(shares, key=shares.__getitem__)
+        for column in count_columns(wait.in_time, wait.node_down):
+            totals[parts[wait]][column] += 1
         for name, share in shares.items():
             totals[name]["delay_seconds"] += share * wait.avoidable_delay
         if radio_known:
@@ -54,32 +60,46 @@ def split_budget(
 
 def _shares(wait: Wait, disruption: Mapping[str, Any] | None, evidence: Evidence) -> Shares:
     """Return the parts of an avoidable wait."""
+    if part := _part_by_cause(wait, evidence):
+        return {part: 1.0}
+    if disruption and not math.isnan(disruption["search_seconds"]):
+        phases = _phases(disruption)
+    elif math.isnan(wait.delivered) and wait.reason != "handoff":
+        phases = {"unknown": _ALWAYS}
+    elif disruption or math.isnan(wait.delivered):
+        phases = {"search": _ALWAYS}
+    else:
+        phases = {"radio": _ALWAYS}
+    if math.isnan(wait.delivered):
+        part_when_due = next(part for part, (_, end) in phases.items() if wait.due < end)
+        return {part_when_due: 1.0}
+    return _shares_of_delay(wait, phases)
+
+
+def _part_by_cause(wait: Wait, evidence: Evidence) -> str | None:
+    """Return the part that the whole wait belongs to, or None if the phases of its disruption decide."""
     episode = wait.episode
     if episode and episode.is_return_of(wait.source, wait.node):
         if episode.broke <= wait.due or wait.reason in (None, "node_down"):
-            return {"return": 1.0}
+            return "return"
     if wait.reason in _PART_BY_REASON:
-        return {_PART_BY_REASON[wait.reason]: 1.0}
+        return _PART_BY_REASON[wait.reason]
     if wait.reason == "no_end_to_end_path":  # With a path, one of its links was one-way.
-        return {"routes" if wait.connected else "carrying": 1.0}
+        return "routes" if wait.connected else "carrying"
     if wait.in_time and _is_congested(wait, evidence):
-        return {"congestion": 1.0}
-    if math.isnan(wait.delivered):
-        if disruption and not math.isnan(disruption["search_seconds"]):
-            return {next(part for part, (_, end) in _phases(disruption).items() if wait.due < end): 1.0}
-        return {"search" if wait.reason == "handoff" else "unknown": 1.0}
-    return _shares_of_delay(wait, disruption)
+        return "congestion"
+    return None
 
 
-def _shares_of_delay(wait: Wait, disruption: Mapping[str, Any] | None) -> Shares:
+def _shares_of_delay(wait: Wait, phases: Mapping[str, Span]) -> Shares:
     """Divide the time from the bound to the delivery. The bound assumes that hosts carry events between partitions."""
-    phases = {"search" if disruption else "radio": (-math.inf, math.inf)}
-    if disruption and not math.isnan(disruption["search_seconds"]):
-        phases = _phases(disruption)
     with_path = [*wait.interrupted, (wait.until, wait.delivered)]
     total = max(wait.delivered - wait.due, 1e-6)
-    shares = {part: covered(with_path, max(start, wait.due), end) / total for part, (start, end) in phases.items()}
-    return shares | {"carrying": max(1 - sum(shares.values()), 0.0)}
+    shares = {}
+    for part, (start, end) in phases.items():
+        shares[part] = covered(with_path, max(start, wait.due), end) / total
+    shares["carrying"] = max(1 - sum(shares.values()), 0.0)
+    return shares
 
 
 def _is_congested(wait: Wait, evidence: Evidence) -> bool:

@@ -3,26 +3,22 @@
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 import pyarrow as pa
 
+from roamcast.analysis.delivery.outcomes import Flow, Sequel
+from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.disruptions.broken_routes import RouteFinder
+from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.interruptions import Interruption, find_interruptions
 from roamcast.analysis.disruptions.pairs import IN_FLIGHT, assign_pairs
-from roamcast.analysis.disruptions.waits import COLUMNS, Wait, Waits, find_waits
-from roamcast.analysis.io.warehouse import read_batches
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from roamcast.analysis.delivery.outcomes import Flow, Sequel
-    from roamcast.analysis.delivery.state import NetworkState
-    from roamcast.analysis.disruptions.episodes import Episode
-    from roamcast.analysis.io.run import Run
-    from roamcast.analysis.io.warehouse import RunTables
-    from roamcast.analysis.network.modes import BroadcastTimes
+from roamcast.analysis.disruptions.waits import COLUMNS, Wait, Waits, count_columns, find_waits
+from roamcast.analysis.io.run import Run
+from roamcast.analysis.io.warehouse import RunTables, read_batches
+from roamcast.analysis.network.modes import BroadcastTimes
 
 
 class Costs(NamedTuple):
@@ -64,8 +60,7 @@ def find_costs(
     in_time = outcomes["in_time"].to_numpy()
     node_down = outcomes["node_down"].to_numpy()
     for row, episode in by_outcome.items():
-        counts[episode]["delayed_pairs" if in_time[row] else "lost_pairs"] += 1
-        counts[episode]["lost_expected_pairs"] += not in_time[row] and not node_down[row]
+        counts[episode].update(count_columns(in_time[row], node_down[row]))
     interruptions = find_interruptions(waits.pairs, contacts if run.radio_known else None, state.devices)
     return Costs(episodes, waits, interruptions, by_outcome, counts)
 

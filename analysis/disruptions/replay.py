@@ -11,16 +11,15 @@ Episodes overlap, so three rules decide which of their gaps (episodes.py) a new 
 import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+import pandas as pd
 
 from roamcast.analysis.disruptions.episodes import Episode, Gap
 from roamcast.analysis.disruptions.host_sets import HostSet, holds, members, only, set_of
 from roamcast.analysis.disruptions.parts import Parts
 from roamcast.analysis.disruptions.service import ServiceLink, tree_link_ids
 from roamcast.analysis.network.intervals import iter_rows
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 # The order of changes within one instant. A link that takes over in the instant of another's end leaves no gap.
 _RADIO, _FALL, _START, _OPEN, _CLOSE = range(5)

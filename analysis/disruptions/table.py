@@ -52,13 +52,11 @@ def build_table(
         waits = avoidable[episode]
         gaps = episode.gaps_by_end()
         last = gaps[-1] if gaps else Gap(0, lost_link=None, owner=None, sides=[])
-        end = min(last.closed, run.ended)
+        end = _end_of(waits) if episode.kind == "route" else min(last.closed, run.ended)
         row: Row = _UNKNOWN | _break_columns(episode, waits)
         row |= {name: costs.counts[episode][name] for name in _COUNTS}
         row |= _join_columns(last, watches) | _tree_columns(episode, gaps)
         row["resumed"] = _resumption(waits) if waits else _first_delivery(gaps, deliveries)
-        if episode.kind == "route":
-            end = _end_of(waits)
         row |= _reaction_columns(episode, last, end, reactions)
         if episode.kind == "route":
             row["outcome"] = "open" if math.isnan(row["resumed"]) else "rerouted"

@@ -67,6 +67,15 @@ class Waits(NamedTuple):
     resolutions: np.ndarray  # of all flows
 
 
+def count_columns(in_time: bool, node_down: bool) -> list[str]:
+    """Return the columns of `disruptions` and of `budget` that count a delayed or a lost pair."""
+    if in_time:
+        return ["delayed_pairs"]
+    if node_down:
+        return ["lost_pairs"]
+    return ["lost_pairs", "lost_expected_pairs"]
+
+
 def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> Waits:
     """Return the waits among a whole run's `outcomes`, of which it needs the COLUMNS."""
     numbered = outcomes.select(COLUMNS).append_column("row", pa.array(np.arange(len(outcomes))))

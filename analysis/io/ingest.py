@@ -2,7 +2,7 @@
 
 import os
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 from typing import NamedTuple
 
@@ -10,11 +10,11 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast.analysis.io import records
-from roamcast.analysis.io.duplicate_lines import Duplicates, find_duplicates
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.splits import FileSplit, file_name, read_blocks
 from roamcast.analysis.io.summaries import AGGREGATES, KEPT, summarize_block
 from roamcast.analysis.io.warehouse import RunTables
+from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, DuplicateDetector
 
 MIN_CLOCK_JUMP = 1.0  # s; smaller steps back come from aligning the clocks of a field run
 
@@ -159,3 +159,32 @@ def _is_torn(path: AnyPath) -> bool:
     with path.open("rb") as file:
         file.seek(-1, os.SEEK_END)
         return bool(file.read(1) != b"\n")
+
+
+class Duplicates(NamedTuple):
+    """The lines that repeat earlier ones, as after a bad copy (node/schema/duplicate_records.py has the rule)."""
+
+    rows: dict[FileSplit, set[int]]
+    by_file: dict[str, int]  # the number of those rows
+    ambiguous_by_file: dict[str, int]  # deliveries that occur twice in one instant, which a faulty node may have made
+
+
+def find_duplicates(splits: Sequence[FileSplit], owners: Iterable[int]) -> Duplicates:
+    """Search the files of `owners`. Each is read in order, because a copy and its original may be in two splits."""
+    duplicates = Duplicates({}, {}, {})
+    for owner in owners:
+        detector: DuplicateDetector[tuple[FileSplit, int]] = DuplicateDetector()
+        for split in (split for split in splits if split.owner == owner):
+            for lines in read_blocks([split]):
+                parsed = records.parse(lines)
+                columns = lines.row, parsed.t, parsed.kind, lines.text
+                for row, t, kind, text in zip(*(column.tolist() for column in columns), strict=True):
+                    if kind is not None:
+                        detector.add((split, row), t, kind, text)
+        if positions := detector.found():
+            duplicates.by_file[file_name(owner)] = len(positions)
+        for split, row in positions:
+            duplicates.rows.setdefault(split, set()).add(row)
+        if ambiguous := sum(detector.ambiguous[kind] for kind in DELIVERY_KINDS):
+            duplicates.ambiguous_by_file[file_name(owner)] = ambiguous
+    return duplicates

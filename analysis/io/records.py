@@ -76,6 +76,11 @@ def table_schema(kind: str) -> pa.Schema:
     return pa.schema([_HEADER.field("t"), _HEADER.field("node"), pa.field("line", LINE), *schemas()[kind]])
 
 
+def publishers(events: pa.ChunkedArray) -> pa.ChunkedArray:
+    """Return the host in each event's id."""
+    return pc.list_element(pc.split_pattern(events, ".", max_splits=1), 0).cast(pa.int64())
+
+
 def parse(lines: Lines) -> ParsedLines:
     """Parse and validate lines. Unknown fields are ignored, and a malformed line affects no other."""
     t, node, kind = _parse_headers(lines.text)

@@ -5,18 +5,16 @@ Each task calls `partial_counts` on its outcomes, and `merge_counts` combines th
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
+import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.facts import AllPairs, Delivered, Flows, percentiles
 from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
 from roamcast.analysis.metrics import flows, returns
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 TIME_TOLERANCE = 2e-6  # s; the rounding error between two recorded times
 MAX_BINS = 75

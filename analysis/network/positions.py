@@ -1,17 +1,13 @@
 """The table `positions`: where each host was, from the run's movement or else from the nodes' own records."""
 
 import math
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 import numpy as np
 import pandas as pd
 
+from roamcast.mobility import Trajectory
 from roamcast.mobility.trajectory import present_at
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from roamcast.mobility import Trajectory
 
 # The table has about this many rows at most, so that a long run of many hosts keeps a small warehouse.
 MAX_ROWS = 1_000_000

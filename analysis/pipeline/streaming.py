@@ -5,7 +5,7 @@ The kernels are those of the full analysis. Loss causes, disruptions, ordering a
 
 from collections import Counter, defaultdict
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pandas as pd
 import pyarrow as pa
@@ -30,11 +30,9 @@ from roamcast.analysis.network.intervals import Intervals, Tables, build_interva
 from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.network.uptime import total_uptime
 from roamcast.analysis.quality.checks import check_measurement
+from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.config import base_of
-
-if TYPE_CHECKING:
-    from roamcast.diagnostics import Diagnostic
-    from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.scenario import Scenario
 
 BATCH_RECORDS = 4096  # of one kind, after which they are reduced to sums
 _SUMMED = {*COUNTED, *SUMMED_KINDS}

@@ -11,11 +11,15 @@ from roamcast.analysis.definitions.messages import enumerate_briefly, list_names
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
 from roamcast.analysis.definitions.registry import SAFETY, UNSAFE
 from roamcast.analysis.io import earlier_results
-from roamcast.analysis.quality.incidents import check_incidents, check_saturation
+from roamcast.analysis.quality.incidents import (
+    OUTCOME_COLUMNS,
+    check_incidents,
+    check_saturation,
+    check_tree_departure,
+    check_unheard_hosts,
+)
 from roamcast.analysis.quality.records import check_coverage, check_lines
 from roamcast.analysis.quality.run_files import check_files
-from roamcast.analysis.quality.tree_departure import check_tree_departure
-from roamcast.analysis.quality.unheard_hosts import COLUMNS, check_unheard_hosts
 from roamcast.analysis.stabilization.recovery_time import HEALED, LATENT, Episode
 from roamcast.diagnostics import Diagnostic
 
@@ -58,7 +62,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *check_incidents(records.sums | {"event_rejected": records.tables["event_rejected"]}, run.hosts),
         *check_tree_departure(records.tables["mode_changed"], run.hosts),
     ]
-    outcomes = result.tables.batches("outcomes", COLUMNS)
+    outcomes = result.tables.batches("outcomes", OUTCOME_COLUMNS)
     diagnostics += check_unheard_hosts(records.tables["unheard"], outcomes, run.hosts)
     ignored = run.scenario["run"].get("ignore_warnings", ())
     return [diagnostic for diagnostic in diagnostics if diagnostic.code not in ignored]

@@ -1,12 +1,13 @@
 """Warnings about incidents that nodes recorded: shared identities, attacks, limits, full queues and lost records."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 import pandas as pd
+import pyarrow as pa
 
 from roamcast.analysis.definitions.messages import enumerate_briefly, format_times, list_counts, list_hosts
 from roamcast.diagnostics import Diagnostic
-from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
+from roamcast.node.schema.record_values import FLOOD_RATE, LEFT_TREE, REJECTIONS
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "event_store")
@@ -35,6 +36,7 @@ _KEY_OR_VERSION_DROPS = (
 
 type Tables = Mapping[str, pd.DataFrame]
 type Names = Mapping[int, str]
+OUTCOME_COLUMNS = ["node", "published", "in_time", "bound"]
 
 
 def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:
@@ -188,3 +190,41 @@ def _check_storage(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             "cut may have lost as much"
         )
         yield Diagnostic("slow-disk", "", message)
+
+
+def check_tree_departure(changes: pd.DataFrame, names: Mapping[int, str]) -> Iterator[Diagnostic]:
+    """Yield a note about the first node that left the tree, if any did. `changes` has the records `mode_changed`."""
+    changes = changes[changes["mode"] == "broadcast"]
+    if changes.empty:
+        return
+    # The clocks of field nodes can put a follower before the node that decided, whose records can also be missing.
+    decisions = changes[changes["neighbor"].isna()]
+    candidates = changes if decisions.empty else decisions
+    first = candidates.sort_values(["t", "node"]).iloc[0]
+    cause = LEFT_TREE.get(first["cause"], first["cause"])
+    host = list_hosts([first["node"]], names)
+    message = f"the network left the tree at {first['t']:,.0f} s, because {cause} (first at {host})"
+    yield Diagnostic("left-tree", "", message, 'to study the tree, keep it with node.strategy = "subscription"')
+
+
+def check_unheard_hosts(
+    unheard: pd.DataFrame, outcomes: Iterable[pa.Table], names: Mapping[int, str]
+) -> Iterator[Diagnostic]:
+    """Yield a warning if hosts missed events that were published while a record `unheard` applied to them.
+
+    `outcomes` has the OUTCOME_COLUMNS in batches, and is read only if there are such records.
+    """
+    if not len(unheard):
+        return
+    missing: set[int] = set()
+    for batch in outcomes:
+        pairs = batch.select(OUTCOME_COLUMNS).to_pandas()
+        lost = pairs[~pairs["in_time"] & pairs["bound"].notna()].merge(unheard, on="node")
+        missing.update(lost["node"][lost["published"].between(lost["t"] - lost["seconds"], lost["t"])])
+    if hosts := enumerate_briefly(
+        f"{list_hosts([host], names)} (hears {list_hosts(rows['neighbor'], names)})"
+        for host, rows in unheard[unheard["node"].isin(missing)].groupby("node")
+    ):
+        message = f"{hosts} missed events, because no neighbor heard it and routing needs two-way links"
+        hint = 'raise its range or power, or set node.strategy = "flood", which also uses one-way links'
+        yield Diagnostic("one-way-links", "", message, hint)

@@ -1,14 +1,15 @@
 """Checks of a run directory that need no records: the manifest, the files and the clocks."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
 
 from roamcast.analysis.definitions.messages import enumerate_briefly, list_names
-from roamcast.analysis.io import fingerprints
+from roamcast.analysis.io.filesystem import AnyPath, relative_name
+from roamcast.analysis.io.run import Run
 from roamcast.diagnostics import Diagnostic
-
-if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
+from roamcast.util.checksums import fingerprint
 
 _UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}
 # The 90th percentile of the waiting in wmediumd may reach this many seconds. With longer waits, a request and its reply
@@ -97,7 +98,7 @@ def _check_presence(run: Run) -> Iterator[Diagnostic]:
             f"no records of {len(run.missing_hosts)} of {len(run.hosts)} hosts ({names}): their traffic is unknown"
         )
         yield Diagnostic("missing-records", "", message)
-    if changed := fingerprints.changed_files(run):
+    if changed := changed_files(run):
         message = "files were changed after the run ended, so the numbers may not be this run's"
         yield Diagnostic("changed-files", "", f"{message}: {enumerate_briefly(changed)}")
 
@@ -114,3 +115,25 @@ def _check_radio_links(run: Run) -> Iterator[Diagnostic]:
     elif not run.radio_known:
         message = "world.jsonl is missing or empty: radio contacts are unknown, so there is no physical bound"
         yield Diagnostic("missing-records", "", message)
+
+
+def changed_files(run: Run) -> list[str]:
+    """Return the names of the files that were changed, and of the record files that were added, after the run.
+
+    A truncated or swapped file can look intact, so the manifest has fingerprints.
+    """
+    if not (recorded := run.manifest.get("files")):  # a killed run has none
+        return []
+    changed = [name for log in run.logs if (name := relative_name(log, run.path)) not in recorded]
+    for name, expected in recorded.items():
+        with suppress(FileNotFoundError):  # captures may be deleted or compressed; other readers report their files
+            if expected and not _matches(run.path / name, expected):
+                changed.append(name)
+    return changed
+
+
+def _matches(path: AnyPath, expected: str) -> bool:
+    """On S3, only the size is compared, because a checksum would download every capture."""
+    if not expected.startswith(f"{path.stat().st_size} "):
+        return False
+    return not isinstance(path, Path) or fingerprint(path) == expected

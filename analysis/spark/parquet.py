@@ -1,7 +1,7 @@
 """Read warehouse tables as DataFrames, from a shared disk or an object store."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from functools import reduce
 
 import pyarrow as pa
@@ -23,54 +23,33 @@ def from_arrow(spark: SparkSession, table: pa.Table) -> DataFrame:
     return frame.limit(0)  # tells the optimizer that there is nothing to scan
 
 
-def read_parquet(
-    spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema, through_arrow: bool = False
-) -> DataFrame:
+def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: str, columns: pa.Schema) -> DataFrame:
     """Return `run_id` and the `columns` of a table. The partitions may belong to different warehouses.
 
-    Python's workers read the files with `through_arrow`, or if any is in an object store. Otherwise Java does.
+    Java reads the files that it can. Only Python reaches S3, and can bring an earlier version's rows up to date.
     """
     schema = columns.insert(0, pa.field("run_id", pa.string()))
-    sources = []
-    earlier = []
+    local = []
+    others: list[tuple[RunTables, AnyPath | Slice | None]] = []  # None stands for the whole table
     for tables in partitions:
-        own, marker = tables.locate(table)
+        sources, marker = tables.locate(table)
         if is_earlier(marker):
-            earlier.append(tables)
+            others.append((tables, None))
+        elif isinstance(tables.root, RemotePath):
+            others += [(tables, source) for source in sources]
         else:
-            sources += [(tables.run_id, source) for source in own]
-    frame = _read_sources(spark, sources, schema, through_arrow)
-    return frame.union(_read_earlier(spark, earlier, table, schema)) if earlier else frame
-
-
-def _read_earlier(spark: SparkSession, partitions: Sequence[RunTables], table: str, schema: pa.Schema) -> DataFrame:
-    """Return the rows of runs that an earlier version analysed. Only Python can bring them up to date."""
+            local += [(tables.run_id, source) for source in sources]
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        for tables in (partitions[index] for batch in batches for index in batch["id"].to_pylist()):
-            for rows in tables.batches(table):
+        for tables, source in (others[index] for batch in batches for index in batch["id"].to_pylist()):
+            for rows in tables.batches(table) if source is None else read_batches(source, columns.names):
                 yield from conform(tables.with_run_id(rows), schema).to_batches()
 
-    indices = spark.range(len(partitions), numPartitions=min(len(partitions), parallelism(spark)))
-    return indices.mapInArrow(read, from_arrow_schema(schema))
-
-
-def _read_sources(
-    spark: SparkSession, sources: Sequence[tuple[str, AnyPath | Slice]], schema: pa.Schema, through_arrow: bool
-) -> DataFrame:
-    if not sources:
-        return from_arrow(spark, schema.empty_table())
-    paths = (source.path if isinstance(source, Slice) else source for _, source in sources)
-    if not through_arrow and not any(isinstance(path, RemotePath) for path in paths):
-        return _read_local(spark, sources, schema)
-
-    def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:  # PySpark ships no S3 connector
-        for run_id, source in (sources[index] for batch in batches for index in batch["id"].to_pylist()):
-            for rows in read_batches(source, schema.names):
-                yield from conform(rows.add_column(0, "run_id", pa.repeat(run_id, len(rows))), schema).to_batches()
-
-    indices = spark.range(len(sources), numPartitions=min(len(sources), parallelism(spark)))
-    return indices.mapInArrow(read, from_arrow_schema(schema))
+    frame = _read_local(spark, local, schema) if local else from_arrow(spark, schema.empty_table())
+    if not others:
+        return frame
+    indices = spark.range(len(others), numPartitions=min(len(others), parallelism(spark)))
+    return frame.union(indices.mapInArrow(read, from_arrow_schema(schema)))
 
 
 def _read_local(spark: SparkSession, sources: Iterable[tuple[str, AnyPath | Slice]], schema: pa.Schema) -> DataFrame:

@@ -6,8 +6,10 @@ from contextlib import ExitStack, suppress
 
 import pyarrow as pa
 from pyspark.errors import AnalysisException
-from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import DataFrame, Row, SparkSession
+from pyspark.sql.functions import udf
 
+from roamcast.analysis.delivery.matching import FilterIndex
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, runs_table
 from roamcast.analysis.io.filesystem import AnyPath
@@ -15,7 +17,7 @@ from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import common_schema, is_record_kind
 from roamcast.analysis.spark.parquet import from_arrow, read_parquet
 from roamcast.analysis.spark.session import is_connect
-from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES, VIEWS, functions
+from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES, VIEWS
 from roamcast.analysis.sql.comments import add_comments
 from roamcast.migrations.tables import is_earlier
 
@@ -67,7 +69,7 @@ class Views:
             with suppress(AnalysisError):
                 frames[name] = self.table(name)
         if "filter_matches" in code:
-            functions.register(self.spark)
+            self.spark.udf.register("filter_matches", udf(filter_matches, "boolean", useArrow=False))
         if is_connect(self.spark) and frames and not code.startswith(("desc", "explain")):
             try:
                 return self._with_clause(query, frames)  # Spark Connect would look up views again at each action
@@ -134,3 +136,11 @@ class Views:
 
 def _has_captures(folder: AnyPath) -> bool:
     return any((folder / "captures").glob("*"))
+
+
+def filter_matches(constraints: list[Row] | None, attributes: list[Row] | None) -> bool | None:
+    """Return whether an event's attributes satisfy all constraints of a filter. A null argument gives null."""
+    if constraints is None or attributes is None:
+        return None
+    index = FilterIndex({"": [constraint.asDict(recursive=True) for constraint in constraints]})
+    return bool(index.matching([attribute.asDict(recursive=True) for attribute in attributes]))

@@ -15,7 +15,7 @@ import pytest
 
 import roamcast
 from roamcast import topologies
-from roamcast.analysis.captures import decode, pcap
+from roamcast.analysis.captures import pcap
 from roamcast.analysis.captures.messages import read_messages
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.run import read
@@ -30,6 +30,7 @@ from roamcast.emulation import runner
 from roamcast.migrations.runs import RUN, SCHEMA_FILE
 from roamcast.migrations.tables import TABLES
 from roamcast.node.host import settings
+from tests.analysis.support.captures import decode_frames
 from tests.support import stored
 from tests.support.command import here
 from tests.support.machines.mounts import own_mounts
@@ -143,7 +144,7 @@ def test_the_captures_hold_the_messages_that_the_nodes_counted(sample):
     captured = Counter()
     for host in (0, 6):  # a broker and the roaming client
         packets = pcap.read_packets(pcap.FileSplit(sample.path / "captures" / f"{host}.pcap"))
-        for frame in (frame for batch in decode.decode_frames(packets, "") for frame in batch.to_pylist()):
+        for frame in (frame for batch in decode_frames(packets, "") for frame in batch.to_pylist()):
             assert frame["malformed"] is None
             if frame["sender"] == host:
                 captured.update(message["type"] for message in frame["messages"])

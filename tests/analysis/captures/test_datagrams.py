@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.analysis.captures import datagrams, decode, headers
+from roamcast.analysis.captures import datagrams, headers
 from roamcast.analysis.captures.packet import Packet
 from roamcast.node import schema, wire
 from roamcast.node.core.link import traffic
@@ -166,5 +166,5 @@ def test_any_of_the_given_keys_opens_an_encrypted_frame():
     frame = build.ethernet(1, payload)
     packet = Packet(0, len(frame), 0, headers.ETHERNET, len(frame), frame)
     for secrets, name in (((b"other",), "ENCRYPTED"), ((b"other", key), "RESET")):
-        [batch] = decode.decode_frames([packet], "a", secrets=secrets)
+        [batch] = build.decode_frames([packet], "a", secrets=secrets)
         assert [(item["type"], item["bytes"]) for item in batch["messages"][0].as_py()] == [(name, len(payload))]

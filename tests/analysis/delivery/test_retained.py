@@ -2,7 +2,7 @@
 
 import math
 
-from roamcast.analysis.delivery.retained import replacement_times
+from roamcast.analysis.delivery.state import replacement_times
 from tests.analysis.support.chain import columns
 
 

@@ -11,7 +11,7 @@ from pyarrow import fs
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import filesystem
 from roamcast.analysis.io.filesystem import as_path, expand, local_copy, remove_tree, to_spark, write_atomic
-from roamcast.analysis.io.fingerprints import changed_files
+from roamcast.analysis.quality.run_files import changed_files
 from tests.analysis.support.in_memory import run_of
 from tests.analysis.support.rundirs import Log
 from tests.analysis.support.servers import s3_server

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from roamcast.analysis.io.fingerprints import changed_files
 from roamcast.analysis.io.run import read
+from roamcast.analysis.quality.run_files import changed_files
 from roamcast.util.checksums import fingerprint
 
 

@@ -8,7 +8,7 @@ import pytest
 from roamcast.analysis import api
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.pipeline.streaming import MetricsCollector
-from roamcast.analysis.quality.tree_departure import check_tree_departure
+from roamcast.analysis.quality.incidents import check_tree_departure
 from roamcast.analysis.report import html
 from roamcast.analysis.report.text import Summary
 from roamcast.emulation.observe import observe

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcast.analysis.quality.incidents import check_unheard_hosts
 from roamcast.analysis.quality.records import check_lines
-from roamcast.analysis.quality.unheard_hosts import check_unheard_hosts
 from tests.analysis.support.memory_tables import MemoryTables, frame
 
 COUNTS = "malformed defects misplaced unknown duplicates double_deliveries clock_jumps".split()

@@ -2,7 +2,7 @@
 
 from pyspark.sql import Row
 
-from roamcast.analysis.sql.functions import filter_matches
+from roamcast.analysis.sql.views import filter_matches
 
 
 def test_all_constraints_must_hold_and_a_null_gives_null():

@@ -7,7 +7,7 @@ import cbor2
 import pyarrow as pa
 
 from roamcast.analysis.captures.airtime import DefaultRates
-from roamcast.analysis.captures.decode import SCHEMA, decode_frames
+from roamcast.analysis.captures.decode import SCHEMA, decode_payloads, read_headers
 from roamcast.analysis.captures.pcap import SPLIT_BYTES, read_packets, split_file
 from roamcast.analysis.captures.signal import SignalResult, write_signals
 from roamcast.analysis.io import run as runs
@@ -19,6 +19,11 @@ from tests.analysis.support.rundirs import Log
 HEADER = schema.header()
 SECOND = 1_700_000_000
 DEFAULTS = {"u8": 1, "u16": 2, "u32": 3, "node": 4, "epoch": 1, "bool": False, "list": [], "optional": None, "f64": 0.5}
+
+
+def decode_frames(packets, capture: str, rates=DefaultRates(), secrets=()) -> list[pa.RecordBatch]:
+    """Return a row per packet, by both steps of the decoder."""
+    return [decode_payloads(batch, secrets=secrets) for batch in read_headers(packets, capture, rates)]
 
 
 def message(name: str, **fields: object) -> list:

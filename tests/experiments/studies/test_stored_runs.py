@@ -8,11 +8,11 @@ import pytest
 
 import roamcast
 from roamcast.analysis.io import catalog
-from roamcast.analysis.io.fingerprints import changed_files
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import Warehouse, find_tables
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.quality.run_files import changed_files
 from roamcast.analysis.sequences.attribution import types_of
 from roamcast.emulation import runner
 from roamcast.emulation.capture.control import ROUTINE_TYPES

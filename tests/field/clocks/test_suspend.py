@@ -5,8 +5,8 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
-from roamcast.analysis.io.fingerprints import changed_files
 from roamcast.analysis.io.run import read
+from roamcast.analysis.quality.run_files import changed_files
 from roamcast.field.clocks.alignment import Observations
 from roamcast.field.clocks.suspend import Jump, Suspensions
 from roamcast.field.collect import CollectResult, collect
