@@ -44,7 +44,7 @@ def split_budget(
         if not wait.is_avoidable:
             shares = {"unavoidable": 1.0}
         elif is_detailed:
-            shares = _shares(wait, wait.episode and rows[wait.episode.id], evidence)
+            shares = _shares(wait, rows[wait.episode.id] if wait.episode else None, evidence)
         else:
             shares = {"unknown": 1.0}
         parts[wait] = max(shares, key=shares.__getitem__)

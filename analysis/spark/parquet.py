@@ -42,7 +42,8 @@ def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: st
 
     def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         for tables, source in (others[index] for batch in batches for index in batch["id"].to_pylist()):
-            for rows in tables.batches(table) if source is None else read_batches(source, columns.names):
+            stored = tables.batches(table) if source is None else read_batches(source, columns.names)
+            for rows in stored:
                 yield from conform(tables.with_run_id(rows), schema).to_batches()
 
     frame = _read_local(spark, local, schema) if local else from_arrow(spark, schema.empty_table())
