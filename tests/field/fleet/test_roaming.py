@@ -7,6 +7,7 @@ import time
 from contextlib import ExitStack, contextmanager
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
@@ -134,6 +135,18 @@ def assert_nothing_is_lost(run):
         assert published - set(delivered) == set()
 
 
+def assert_interruptions_are_the_late_deliveries(run, interruptions):
+    """An event is held up from 0.1 s on. The margins allow for the clocks' errors, and for the usual latency."""
+    late = pd.DataFrame(runs.of_kind(run, "delivered")).query("t - published > 0.09")
+    late["source"] = late["event"].str.partition(".")[0].astype(int)
+    pairs = late.merge(interruptions.reset_index(), on=["source", "node"])
+    within = pairs[(pairs["began"] <= pairs["t"]) & (pairs["published"] <= pairs["ended"])]
+    assert set(within["index"]) == set(interruptions.index) != set()
+    assert within.groupby("index")["t"].max().tolist() == pytest.approx(interruptions["ended"].tolist(), abs=0.02)
+    clearly_late = late.query("t - published > 0.15 and published > 2")
+    assert set(zip(clearly_late["event"], clearly_late["node"])) <= set(zip(within["event"], within["node"]))
+
+
 def test_handoffs_last_as_long_as_tshark_shows_and_lose_nothing(bed, tmp_path):
     run, parents = walk(bed, tmp_path)
     assert_nothing_is_lost(run)
@@ -149,11 +162,7 @@ def test_handoffs_last_as_long_as_tshark_shows_and_lose_nothing(bed, tmp_path):
         assert own[["peer", "new_peer"]].to_numpy().tolist() == captured[:, :2].tolist()
         assert own["seconds"].tolist() == pytest.approx(captured[:, 3] - captured[:, 2], abs=0.02)
         assert own["joined"].tolist() == pytest.approx(captured[:, 3] - epoch, abs=0.1)  # and SSH's error
-    after_start = result.interruptions[result.interruptions["began"] > 10]
-    held_up = after_start.merge(rows, left_on="disruption", right_on="id", suffixes=("", "_of_handoff"))
-    assert len(held_up) == len(after_start) >= 30
-    assert held_up["began"].between(held_up["broke"] - 0.05, held_up["joined"] + 0.1).all()
-    assert held_up["ended"].between(held_up["joined"] - 0.02, held_up["joined"] + 0.3).all()
+    assert_interruptions_are_the_late_deliveries(run, result.interruptions)
 
 
 def test_the_example_plugins_reach_the_devices_and_run(bed, tmp_path):
