@@ -17,7 +17,6 @@ from roamcast.mobility.movement import Movement
 
 HEAD_BYTES = 1 << 16
 HEAD_LINES = 40
-TRUNCATED = "truncated files read in part"
 type Files = Mapping[Path, str | bytes]
 
 
@@ -103,7 +102,7 @@ class Source:
 
     def accept_truncation(self, error: Truncated) -> None:
         """Report a file that breaks off, as after a flat battery or an interrupted simulation."""
-        self.count(TRUNCATED)
+        self.count("truncated files read in part")
         if not self.options.truncated:
             message = f"{error.path.name} is truncated in line {error.line}, so only the records before it are used"
             self.warn("incomplete-trace", message, 'give the complete file, or use truncated = "keep"')

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcast.mobility.io.base import TRUNCATED, Capabilities, Files, Format, Head, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Source, Target
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.samples import MAX_NAME, Samples
 from roamcast.mobility.io.simulators.common import (
@@ -117,7 +117,7 @@ def _table_snapshots(source: Source) -> Iterator[Snapshot]:
                 source.count("container records skipped")
             elif name or point:
                 step.add(line, _host_name(owners, actual, name), point)
-    if step and TRUNCATED not in source.counts:  # or else it may lack some hosts
+    if step and not table.is_truncated:  # or else it may lack some hosts
         yield step
 
 

@@ -25,9 +25,10 @@ from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.tables.column import is_numeric
+from roamcast.mobility.io.tables.dates import CLOCK, DATE
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, roles_by_heading
 from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, Table, read_table
-from roamcast.mobility.io.tables.times import CLOCK, DAY, PERIOD_ROLES, Times, read_ends, read_moments
+from roamcast.mobility.io.tables.times import DAY, PERIOD_ROLES, Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
 
@@ -68,7 +69,6 @@ _PLAIN_STATES = "up down 1 0 true false on off online offline available unavaila
 _BOOTS = ("boot", "start", "started")
 # A host that boots without a shutdown was down for this many seconds. The log does not say, so the outage is short.
 UNLOGGED_OUTAGE = 1.0
-_DATE_OR_CLOCK = re.compile(r"\d\d?:\d\d|\d{1,4}([-/.])\d\d?\1\d")
 _COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
 _STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, set columns such as "node,down,up,-"'
 
@@ -108,7 +108,7 @@ def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
 def _infer_headings(cells: Sequence[str]) -> list[str]:
     """Return the headings of a row with a time, a host and a state in words. Of two numbers, the time is first."""
     states = [column for column, cell in enumerate(cells[:3]) if _word(cell) in _IS_UP and not is_numeric(cell)]
-    times = [column for column, cell in enumerate(cells[:3]) if _DATE_OR_CLOCK.match(cell)]
+    times = [column for column, cell in enumerate(cells[:3]) if CLOCK.match(cell) or DATE.match(cell)]
     times += [column for column, cell in enumerate(cells[:3]) if is_numeric(cell)]
     if len(states) != 1 or len(cells) < 3 or not times:
         return []

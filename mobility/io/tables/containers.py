@@ -13,14 +13,12 @@ from typing import Any
 from roamcast.mobility.io.base import HEAD_LINES, Head, Source
 from roamcast.mobility.io.jsonfile import parse_json, read_json
 from roamcast.mobility.io.samples import MAX_SAMPLES
-from roamcast.mobility.io.tables import delimited, parquet, workbook
+from roamcast.mobility.io.tables import dates, delimited, parquet, workbook
 from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, MAX_ROW, IsHeader, Rows
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, open_bytes
 
 _MAGIC = {b"PAR1": "parquet", b"PK\3\4": "workbook", b"\xd0\xcf\x11\xe0": "workbook"}
-_DAY = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
-_CLOCK = re.compile(r"\d\d?:\d\d")
 
 
 def container_of(head: Head) -> str:
@@ -47,6 +45,7 @@ class Container:
     source: Source
     is_header: IsHeader
     max_rows: int = MAX_SAMPLES
+    kind: str = ""  # as `container_of` returns it
     separator: str = ""  # of text
     types: dict[int, set[type]] = field(default_factory=dict)  # `Column.types`, by position
     titles: list[str] = field(default_factory=list)  # the lines of text above the header
@@ -54,21 +53,21 @@ class Container:
 
     def rows(self, path: Path) -> Rows:
         """Return the rows that are not empty. The names of Parquet's columns and JSON's keys are row 0."""
-        container = container_of(Head(path))
-        if container in ("text", "jsonl"):
+        self.kind = container_of(Head(path))
+        if self.kind in ("text", "jsonl"):
             check_length(path, self.max_rows)
-        if container == "parquet":
+        if self.kind == "parquet":
             rows = parquet.read_rows(path, self.types, self.max_rows)
-        elif container == "workbook":
+        elif self.kind == "workbook":
             rows = workbook.read_rows(path, self.source, self.is_header)
         else:
-            rows = self._text_rows(path) if container == "text" else self._json_rows(path, container)
+            rows = self._text_rows(path) if self.kind == "text" else self._json_rows(path)
         return (row for row in rows if any(row[1]))
 
-    def _json_rows(self, path: Path, container: str) -> Rows:
+    def _json_rows(self, path: Path) -> Rows:
         """Read the objects twice, first for their keys, so that JSON Lines need not be kept in memory."""
         types: dict[str, set[type]] = {}
-        for line, item in self._objects(path, container):
+        for line, item in self._objects(path):
             if not isinstance(item, dict):
                 raise TraceError(path, line, "found another value than an object; give one object per row")
             for key, value in item.items():
@@ -79,11 +78,11 @@ class Container:
                 raise TraceError(path, line, f"found more than {MAX_COLUMNS:,} keys; give all rows the same ones")
         self.types.update(enumerate(types.values()))
         yield 0, list(types)
-        for line, item in self._objects(path, container):
+        for line, item in self._objects(path):
             yield line, ["" if value is None else str(value) for value in map(item.get, types)]
 
-    def _objects(self, path: Path, container: str) -> Iterator[tuple[int, Any]]:
-        if container == "json":
+    def _objects(self, path: Path) -> Iterator[tuple[int, Any]]:
+        if self.kind == "json":
             return enumerate(read_json(path, self.source.options.encoding), 1)
         lines = enumerate(delimited.lines_of(path, self.source.options.encoding), 1)
         return ((line, parse_json(path, text, line)) for line, text in lines if delimited.has_content(text))
@@ -109,7 +108,7 @@ class Container:
                 head[first - 1] = comment
         has_numbered_rows = any(text[:1].isdigit() for text in content.values())
         rows = delimited.split(path, self._uncommented(path, chain(head, lines), has_numbered_rows), self.separator)
-        return _join_dates(rows) if self.separator == " " and any(map(_DAY.search, content.values())) else rows
+        return _join_dates(rows) if self.separator == " " and any(map(dates.DATE.search, content.values())) else rows
 
     def _uncommented(self, path: Path, lines: Iterator[str], has_numbered_rows: bool) -> Iterator[str]:
         """Yield the lines, with "" for a comment. Where no other row begins with a number, #1 is the name of a host."""
@@ -137,7 +136,7 @@ def _join_dates(rows: Rows) -> Rows:
     for line, cells in rows:
         joined: list[str] = []
         for cell in cells:
-            if len(cells) != width and joined and _DAY.fullmatch(joined[-1]) and _CLOCK.match(cell):
+            if len(cells) != width and joined and dates.DATE.fullmatch(joined[-1]) and dates.CLOCK.match(cell):
                 joined[-1] += f" {cell}"
             else:
                 joined.append(cell)

@@ -8,13 +8,14 @@ from functools import lru_cache, partial
 
 import numpy as np
 
+CLOCK = re.compile(r"(?<![+\d])\d+:\d\d")
+DATE = re.compile(r"\d{1,4}([-/.])\d\d?\1\d{1,4}")
 # Such as 01/02/2026, which has two readings.
 NUMERIC_DATE = re.compile(r"^(?!\d{4}).*?(?<![\d/:-])(\d\d?)[-/](\d\d?)[-/]\d\d")
 _ISO = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[-+]\d\d:?\d\d)?")
 _YEAR_LAST = re.compile(r"(?<![\d./:-])(\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d)(?!\d)")
 _FILLER = re.compile(r"_|(?:UTC|GMT)(?=[-+]\d)", re.IGNORECASE)  # dateutil would invert UTC+2, as POSIX does
 _DAY = re.compile(r"\d{4}[-/.]\d\d?[-/.]\d|\d{8}|\d\W*[A-Za-z]{3,}\W+\d\d|[A-Za-z]{3,}\W+\d.*\d{4}")
-_CLOCK = re.compile(r"(?<![+\d])\d\d?:\d\d")
 
 
 def unix_times(cells: Iterable[str], day_first: bool = False, format: str | None = None) -> np.ndarray:
@@ -50,7 +51,7 @@ def _parse(cell: str) -> datetime:
     from dateutil import parser  # slow to import and to run
 
     moment: datetime = parser.parse(cell, default=datetime.min, tzinfos=_zone)
-    has_stray_numbers = not _CLOCK.search(cell) and len(re.findall(r"\d+", cell)) > 3
+    has_stray_numbers = not CLOCK.search(cell) and len(re.findall(r"\d+", cell)) > 3
     if moment.year < 1000 or has_stray_numbers or not _DAY.search(cell):
         raise ValueError(cell)
     return moment

@@ -130,7 +130,7 @@ def _measurements(table: Table) -> Iterator[_Measurement]:
         values[is_open] = _values(table, role, is_open)[is_open]
         are_ratios[is_open] = role in ("ratio", "loss")
     for one in map(_Measurement, times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist()):
-        if MISSING.isdisjoint(one.link) and not math.isnan(one.value):
+        if all(one.link) and not MISSING.issuperset(one.link) and not math.isnan(one.value):  # one may be called NA
             yield one
         else:  # k7 has such rows for averages
             table.source.count("rows without a link or a value skipped")
@@ -147,7 +147,16 @@ def _values(table: Table, role: str, is_used: np.ndarray) -> np.ndarray:
             table.source.assume(f"signals taken as sent with {ASSUMED_POWER:g} dBm")
         column.refuse(is_used & (values > ASSUMED_POWER), "expected a signal in dBm, such as -70")
         return ASSUMED_POWER - values
-    shares = np.where(column.where(lambda cell: column.unit == "%" or cell.endswith("%")), values / 100, values)
+    is_percent = column.where(lambda cell: cell.endswith("%"))
+    largest = np.fmax.reduce(values[~is_percent], initial=0.0)
+    if column.unit == "%" and table.container.kind == "workbook" and 0 < largest <= 1:  # calamine reads no formats
+        hint = "delete the % in the heading if the cells are formatted as percent, or else save the table as CSV"
+        if role == "loss":  # unlike a delivery ratio, it may well be below 1 % on all links
+            raise table.error(f"found {largest:g} under {quote(column.heading)}, which has two readings; {hint}")
+        table.source.guess(f"{largest:g} under {quote(column.heading)} is read as {largest:.0%}", hint)
+    elif column.unit == "%":
+        is_percent[:] = True
+    shares = np.where(is_percent, values / 100, values)
     limits = f"0 to 1, or 0 to 100 with % in the cell or in the heading, as in {quote(f'{column.heading} (%)')}"
     column.refuse(is_used & ((shares < 0) | (shares > 1)), f"expected {limits}")
     return shares if role == "ratio" else 1 - shares

@@ -96,7 +96,8 @@ def read(source: Source) -> Movement:
     are_parts = any(file.parent != source.path or _SPARK_PART.match(file.name) for file in source.files)
     samples = Samples(source)
     degrees = set[bool]()
-    for path in [source.path] if are_parts else source.files:
+    paths = [source.path] if are_parts else source.files
+    for path in paths:
         degrees.add(_add_rows(read_table(path, source, kind), kind, samples))
         if len(degrees) > 1:
             raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")

@@ -84,6 +84,7 @@ class Table:
     roles: list[str] = field(default_factory=list)  # of all columns, "" for an unused one
     header: list[str] = field(default_factory=list)  # empty if the file has none
     header_line: int = 0
+    is_truncated: bool = False  # its last row broke off
 
     def error(self, problem: str) -> TraceError:
         """Return an error about the header."""
@@ -189,9 +190,10 @@ def _take_header(table: Table, head: list[Row], headings: Sequence[str], kind: K
     """Set the table's header, if it has one, and return the rows below it."""
     index = kind.assign(headings)
     rows = [trimmed(cells) for _, cells in head]
-    start = next((row + 1 for row, cells in enumerate(rows) if kind.is_header(cells)), 0)
-    for row, cells in enumerate([] if start else rows):  # an unknown header is the last full row above the values
-        if head[row][0] and any(is_value(cells[column]) for column in index.values() if column < len(cells)):
+    start = known = next((row + 1 for row, cells in enumerate(rows) if kind.is_header(cells)), 0)
+    for row, cells in enumerate(rows):  # an unknown header is the last full row above the values
+        has_values = head[row][0] and any(is_value(cells[column]) for column in index.values() if column < len(cells))
+        if known or has_values:
             break
         if len(cells) > max(index.values()):
             start = row + 1
@@ -289,6 +291,7 @@ def _checked(table: Table, rows: Rows, headings: Sequence[str], kind: Kind) -> R
         elif any(cells[width:]) and not has_free_text:
             raise kind.mismatch(table.path, line, f"{problem}, so put quotes around a cell with the separator")
         elif len(cells) < width and kind.may_break_off and not following and line > table.header_line + 1:
+            table.is_truncated = True
             table.source.accept_truncation(Truncated(table.path, line, problem))
         elif len(cells) <= table.roles.index(needed[-1]):
             raise kind.mismatch(table.path, line, problem)

@@ -6,6 +6,8 @@ All functions raise TraceError.
 import math
 import re
 from collections.abc import Hashable, Iterable, Sequence
+from decimal import Decimal
+from functools import partial
 from itertools import groupby
 from typing import NamedTuple
 
@@ -14,12 +16,12 @@ import numpy as np
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.tables import dates
 from roamcast.mobility.io.tables.column import Column, is_numeric
+from roamcast.mobility.io.tables.dates import CLOCK
 from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.values import infer_time_unit
 
 MIN_UNIX_TIME = 1e8  # s; a later time is taken for a date (this is in 1973)
 DAY = SECONDS["d"]
-CLOCK = re.compile(r"(\d+):\d\d(:\d\d)?")
 PERIOD_ROLES = ("start", "end", "down", "up")
 HHMMSS = "%H%M%S"  # GPS's time of day
 _COMPACT_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d([0-2]\d([0-5]\d([0-5]\d(\d\d\d|\.\d+)?)?)?)?")
@@ -29,6 +31,7 @@ _DURATION = re.compile(
     r"(\d+ days?,? )?\d+:\d\d:\d\d(\.\d+)?|P(?=.*\d)(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?"
     r"|(\d+(\.\d+)? ?(days?|hours?|minutes?|seconds?|min|sec|[mun]s|[dhms]) ?)+"
 )
+_NS3 = re.compile(r"^\+\d+(\.\d+)?(e[-+]\d\d)?")  # ns-3 writes +1.5s and +1e+09ns
 _EXPECTED = 'expected a number, or in all cells a time such as {}, or a key such as time_format = "%Y-%m-%d %H-%M-%S"'
 # Spreadsheets count days from 1899-12-30.
 _SERIAL_1970 = 25569
@@ -118,6 +121,8 @@ def _read(table: Table, column: Column, unit: str | None) -> Times:
         return _numbers(table, column, table.unit(column, SECONDS, unit))
     if CLOCK.match(column.first):
         return _clock_times(column, unit)
+    if _NS3.match(column.first):
+        column = column.mapped(partial(_NS3.sub, lambda number: f"{Decimal(number[0]):f}"))
     return Times(_durations(column) if _DURATION.fullmatch(column.first) else _dates(table, column))
 
 

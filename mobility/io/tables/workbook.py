@@ -24,55 +24,67 @@ _DIMENSION = re.compile(rb'<dimension ref="\w+:([A-Z]{1,3})(\d{1,9})"')
 def read_rows(path: Path, source: Source, is_header: IsHeader) -> Rows:
     """Yield the rows of the option `sheet`, or else of the first sheet with such a header. Raises TraceError."""
     sheets = heads(path)
-    names = [name for name, rows in sheets.items() if any(map(is_header, rows))] or list(sheets)
+    fitting = [name for name, rows in sheets.items() if any(map(is_header, rows))] or list(sheets)
+    name = source.options.sheet or next(iter(fitting), "")
     choices = f"use sheet = {' or '.join(map(quote, sheets))}"
-    if wanted := source.options.sheet:
-        if wanted not in sheets:
-            raise TraceError(path, None, f"found no sheet {quote(wanted)} with rows; {choices}")
-        names = [wanted]
-    if len(names) > 1:
-        source.guess(f"only the sheet {quote(names[0])} is read", choices)
-    with _open(path) as book:
-        for name in names[:1]:
-            yield from enumerate(_rows(book, name), 1)
+    if name not in sheets:
+        raise TraceError(path, None, f"found no sheet {quote(name)} with rows; {choices}" if sheets else "found no row")
+    if len(fitting) > 1 and not source.options.sheet:
+        source.guess(f"only the sheet {quote(name)} is read", choices)
+    with _open(path) as (book, is_ods):
+        sheet = book.get_sheet_by_name(name, load_merged_cells=not is_ods)
+        yield from enumerate(_rows(sheet) if is_ods else _unmerged_rows(sheet, is_header), 1)
 
 
 def heads(path: Path) -> dict[str, list[list[str]]]:
     """Return the first rows of each visible sheet that has any. Raises TraceError."""
     from python_calamine import SheetVisibleEnum
 
-    with _open(path) as book:
+    with _open(path) as (book, _):
         names = [sheet.name for sheet in book.sheets_metadata if sheet.visible == SheetVisibleEnum.Visible]
-        sheets = {name: list(islice(filter(None, map(trimmed, _rows(book, name))), HEAD_LINES)) for name in names}
-    return {name: rows for name, rows in sheets.items() if rows}
+        sheets = (book.get_sheet_by_name(name, load_merged_cells=False) for name in names)
+        filled = ((sheet.name, filter(None, map(trimmed, _rows(sheet)))) for sheet in sheets if sheet.height)
+        return {name: head for name, rows in filled if (head := list(islice(rows, HEAD_LINES)))}
 
 
 @contextmanager
-def _open(path: Path) -> Iterator[Any]:
+def _open(path: Path) -> Iterator[tuple[Any, bool]]:
+    """Yield the workbook, and whether it is an .ods file, whose merged cells calamine does not report."""
     from python_calamine import CalamineError, CalamineWorkbook
 
     with open_bytes(path) as stream:
         data = stream.read()
     try:
-        _check_size(path, io.BytesIO(data))
-        yield CalamineWorkbook.from_filelike(io.BytesIO(data))
+        if data.startswith(b"PK"):  # .xls is no archive, and has at most 65,536 rows
+            _check(path, zipfile.ZipFile(io.BytesIO(data)))
+        yield CalamineWorkbook.from_filelike(io.BytesIO(data)), b"META-INF/manifest.xml" in data
     except CalamineError, zipfile.BadZipFile, zlib.error, EOFError, OSError, RuntimeError, ValueError:
         raise TraceError(path, None, "not a workbook, or a damaged or encrypted one; save it as CSV") from None
 
 
-def _rows(book: Any, name: str) -> Iterator[list[str]]:
-    sheet = book.get_sheet_by_name(name, load_merged_cells=False)
-    for values in sheet.iter_rows(preserve_errors=True) if sheet.height else ():
-        yield list(map(_to_text, values))
+def _rows(sheet: Any) -> Iterator[list[str]]:
+    return (list(map(_to_text, values)) for values in sheet.iter_rows(preserve_errors=True))
 
 
-def _check_size(path: Path, file: io.BytesIO) -> None:
-    if not zipfile.is_zipfile(file):  # .xls has at most 65,536 rows
-        return
-    archive = zipfile.ZipFile(file)
+def _unmerged_rows(sheet: Any, is_header: IsHeader) -> Iterator[list[str]]:
+    """Yield the rows, with the value of a merged cell in each row that it covers. A heading stays in the header."""
+    bottoms = {corner: bottom for corner, (bottom, _) in sheet.merged_cell_ranges}
+    above: dict[int, tuple[int, str]] = {}  # by column: the last row and the value of its latest merged cell
+    for row, cells in enumerate(_rows(sheet)):
+        for column, cell in enumerate(cells):
+            if (bottom := bottoms.get((row, sheet.start[1] + column))) and not is_header(cells):
+                above[column] = bottom, cell
+            elif column in above and row <= above[column][0]:
+                cells[column] = above[column][1]
+        yield cells
+
+
+def _check(path: Path, archive: zipfile.ZipFile) -> None:
     if sum(part.file_size for part in archive.infolist()) > MAX_BYTES:
         raise TraceError(path, None, f"found more than {MAX_BYTES >> 20} MiB when unpacked; save the table as CSV")
     for name in archive.namelist():
+        if name == "content.xml" and re.search(rb'number-rows-spanned="(?!1")', archive.read(name)):
+            raise TraceError(path, None, "found cells that are merged across rows; save the workbook as .xlsx")
         if name.startswith("xl/worksheets/") and (corner := _DIMENSION.search(archive.open(name).read(4096))):
             columns = sum((letter - ord("@")) * 26**place for place, letter in enumerate(reversed(corner[1])))
             if columns * int(corner[2]) > MAX_CELLS:

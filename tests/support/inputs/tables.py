@@ -8,10 +8,15 @@ from html import escape
 import pandas as pd
 
 
-def write_workbook(path, *sheets, corner=""):
-    """Write lists of rows as the sheets of an .xlsx file. `corner` is the last cell that the sheets declare."""
+def write_workbook(path, *sheets, corner="", merged=()):
+    """Write lists of rows as the sheets of an .xlsx file. `corner` is the last cell that the sheets declare.
+
+    `merged` has ranges such as "A2:A5". A cell of None is left out.
+    """
 
     def cell(value):
+        if value is None:
+            return "<c/>"
         return (
             f'<c t="inlineStr"><is><t>{escape(value)}</t></is></c>'
             if isinstance(value, str)
@@ -25,6 +30,7 @@ def write_workbook(path, *sheets, corner=""):
         f'<Relationship Id="r{k}" Type="{kinds}/worksheet" Target="worksheets/sheet{k}.xml"/>' for k in numbers
     )
     dimension = f'<dimension ref="A1:{corner}"/>' if corner else ""
+    merges = "<mergeCells>" + "".join(f'<mergeCell ref="{cells}"/>' for cells in merged) + "</mergeCells>"
     with zipfile.ZipFile(path, "w") as book:
         main = f'<Relationship Id="r0" Type="{kinds}/officeDocument" Target="xl/workbook.xml"/>'
         book.writestr("_rels/.rels", f"<Relationships>{main}</Relationships>")
@@ -33,7 +39,8 @@ def write_workbook(path, *sheets, corner=""):
         for k, rows in zip(numbers, sheets):
             data = "".join(f"<row>{''.join(map(cell, row))}</row>" for row in rows)
             book.writestr(
-                f"xl/worksheets/sheet{k}.xml", f"<worksheet>{dimension}<sheetData>{data}</sheetData></worksheet>"
+                f"xl/worksheets/sheet{k}.xml",
+                f"<worksheet>{dimension}<sheetData>{data}</sheetData>{merges}</worksheet>",
             )
 
 

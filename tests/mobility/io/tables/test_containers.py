@@ -1,6 +1,7 @@
 """Workbooks, JSON, and the limits of each container. tests/topologies/test_users_tables.py has each kind in each."""
 
 import json
+import zipfile
 
 import pytest
 
@@ -35,6 +36,32 @@ def test_sparks_parts_without_a_column_of_hosts_are_one_host(tmp_path, folders):
         (tmp_path / "walk" / folder).mkdir(parents=True, exist_ok=True)
         (tmp_path / "walk" / folder / f"part-0000{part}.csv").write_text(f"time,x,y\n{9 * part},1,2")
     assert times_by_host(mobility.read(tmp_path / "walk")) == {"walk": [0, 9]}
+
+
+def test_a_merged_cell_holds_in_each_of_its_rows_but_a_heading_does_not(tmp_path):
+    rows = [["node", "time", "x", "y"], [None, None, "km", "km"], ["ann", 0, 1, 2], [None, 5, 2, None]]
+    rows += [["ben", 1, 1, 2], [None, 2, 1, 2], [None, 3, 1, 2]]
+    merged = ("B2:B3", "C2:C3", "B6:B8", "B4:B5", "E4:E5")
+    write_workbook(tmp_path / "x", [[], *([None, *row] for row in rows)], merged=merged)
+    movement = mobility.read(tmp_path / "x")
+    assert times_by_host(movement) == {"ann": [0, 5], "ben": [1, 2, 3]}
+    assert movement.positions(5)[0].tolist() == [2000, 2000]
+
+
+def test_an_ods_file_is_read_unless_it_has_cells_merged_across_rows(tmp_path):
+    def write(span):
+        cell = '<table:table-cell table:number-rows-spanned="{}" office:value-type="string" office:string-value="{}"/>'
+        rows = ("".join(cell.format(span, value) for value in row) for row in ROWS)
+        table = "".join(f"<table:table-row>{row}</table:table-row>" for row in rows)
+        with zipfile.ZipFile(tmp_path / "x.ods", "w") as book:
+            book.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+            book.writestr("META-INF/manifest.xml", "<manifest:manifest/>")
+            book.writestr("content.xml", f'<table:table table:name="walk">{table}</table:table>')
+        return tmp_path / "x.ods"
+
+    assert times_by_host(mobility.read(write(1))) == {"7": [0, 2.5]}
+    with pytest.raises(TraceError, match="merged across rows; save the workbook as .xlsx"):
+        mobility.read(write(2))
 
 
 def test_an_error_names_the_row_of_the_sheet(tmp_path):

@@ -6,6 +6,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility.io.tables import links
+from tests.support.inputs.tables import write_workbook
 from tests.support.inputs.traces import read, refusal
 
 K7 = """{"location": "roof", "start_date": "2020-03-01 10:00:00", "node_count": 3, "channels": [11, 12]}
@@ -38,6 +39,27 @@ def test_the_first_round_of_k7_applies_from_the_time_of_its_first_row(tmp_path):
 def test_a_link_that_appears_after_the_first_round_of_k7_keeps_its_time(tmp_path):
     movement = read(tmp_path, K7 + "2020-03-01 10:00:30,3,2,,-60.0,0.9,100\n")
     assert rows(movement)[-1] == (30, "3", "2", 0.9)
+
+
+@pytest.mark.parametrize(
+    ("heading", "cells"),
+    [("PDR (%)", (0.95, 1)), ("PDR (%)", (95, 100)), ("PDR", (0.95, 1)), ("Loss %", (5, 0)), ("Loss %", ("5%", 0))],
+)
+def test_a_workbook_stores_cells_formatted_as_percent_as_shares(tmp_path, heading, cells):
+    write_workbook(tmp_path / "x", [["src", "dst", heading], ["a", "b", cells[0]], ["b", "a", cells[1]]])
+    assert rows(mobility.read(tmp_path / "x")) == [(0, "a", "b", 0.95), (0, "b", "a", 1)]
+
+
+def test_small_losses_in_percent_have_two_readings_only_in_a_workbook(tmp_path):
+    assert rows(read(tmp_path, "src,dst,Loss %\na,b,0.4")) == [(0, "a", "b", 0.996)]
+    write_workbook(tmp_path / "x", [["src", "dst", "Loss %"], ["a", "b", 0.4]])
+    with pytest.raises(mobility.TraceError, match="two readings; delete the % in the heading"):
+        mobility.read(tmp_path / "x")
+
+
+def test_a_host_may_be_called_na_but_a_row_without_hosts_is_no_link(tmp_path):
+    movement = read(tmp_path, "src,dst,pdr\nNA,EU,0.9\nEU,NA,0.8\nNA,NA,0.85\nEU,,0.8")
+    assert sorted(rows(movement)) == [(0, "EU", "NA", 0.8), (0, "NA", "EU", 0.9)]
 
 
 def test_a_channel_without_a_row_delivers_nothing(tmp_path):
