@@ -79,7 +79,8 @@ def expand_roaming_groups(workload: Table, hosts: Table, groups: object) -> None
         return  # the schema reports these
     members = {name: group.get("hosts") for name, group in subtables(groups).items() if name not in names}
     expanded: list[object] = []
-    for item in [roam] if isinstance(roam, str) else roam:
+    items = [roam] if isinstance(roam, str) else roam
+    for item in items:
         group = members.get(item) if isinstance(item, str) else None
         expanded += group if isinstance(group, list) else [item]
     workload["roam"] = expanded
