@@ -89,7 +89,7 @@ def compare(
     return [Sample(*np.median(samples, axis=0)) for samples in (theirs, *ours.values())]
 
 
-def page_text(results: dict[int, list[Sample]], strategies: Sequence[str], rounds: int) -> str:
+def page_text(results: dict[int, list[Sample]], strategies: Sequence[str], rounds: int, build: str) -> str:
     names = ["the default node" if strategy == DEFAULT else f"`{strategy}`" for strategy in strategies]
     heading = ["seed", "ns-3's AODV", *names, f"ns-3's time ÷ that of {names[0]}"]
     ratios = []
@@ -99,6 +99,7 @@ def page_text(results: dict[int, list[Sample]], strategies: Sequence[str], round
         cells = [f"{cpu:.1f} s, {delivered:.1f} %" for cpu, delivered in samples]
         rows.append([seed, *cells, f"{ratios[-1]:.1f}"])
     caption = f"Each cell has the CPU time, as the median of {rounds}, and the share of the packets that arrived."
+    caption += f" The build is {build}."
     return f"{caption}\n\n{measured.table(heading, rows)}\nThe median of the last column is {median(ratios):.1f}.\n"
 
 
@@ -111,8 +112,6 @@ def main() -> None:
     parser.add_argument("--no-compile", action="store_true", help="measure the plain build")
     parser.add_argument("--write", action="store_true", help="replace the table of the performance page")
     args = parser.parse_args()
-    if args.write and args.no_compile:
-        parser.error("the page describes the compiled build; leave out --no-compile or --write")
     build = builds.plain() if args.no_compile else builds.compiled()
     kept = json.loads(args.keep.read_text()) if args.keep and args.keep.exists() else {}
     stamp = measured.stamp()
@@ -124,7 +123,7 @@ def main() -> None:
             print(f"seed {seed} is done", file=sys.stderr)
             if args.keep:
                 args.keep.write_text(json.dumps(kept))
-    text = measured.with_provenance(page_text(results, args.strategies, args.rounds), stamp)
+    text = measured.with_provenance(page_text(results, args.strategies, args.rounds, build.name), stamp)
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)
