@@ -12,6 +12,7 @@ successor comes up. Going down clears the beacon history, so a link must prove i
 
 import math
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from typing import Final
 
 from roamcast.node import wire
@@ -88,6 +89,7 @@ FIXED_BYTES: Final = 45
 type Extension = Callable[[], Iterable[wire.Message]]
 
 
+@lru_cache(maxsize=4096)  # most links have one of few histories
 def _recent_delivery(history: int) -> float:
     """Return the exponentially weighted share of ones in a bitmap of beacons, whose latest is in bit 0."""
     received = total = 0.0
