@@ -64,7 +64,7 @@ class Device(BaseDevice):
         return StallDetection(self.endpoint, self._selector, self._monitor, lambda link: True, self._link_stalled)
 
     def _link_stalled(self, link: LinkId) -> None:
-        self._keepalive.on_stall(urgent_timeout(self.config.base_rate, self._monitor))
+        self._keepalive.on_stall(urgent_timeout(self.config.base_rate, self._monitor, self.env.now()))
 
     def _send_durable(self, message: Message) -> bool:
         """Return True, because only the broker knows whether it has a route."""

@@ -119,7 +119,12 @@ class StallDetection(Layer):
 
     def _reply_time(self) -> float:
         """Return how long a peer that is present may take to reply."""
-        return urgent_timeout(self._node.config.base_rate, self._monitor)
+        return urgent_timeout(self._node.config.base_rate, self._monitor, self._env.now())
+
+    def _note_timer(self, due_at: float) -> None:
+        """Learn from a late timer that this host pauses. Its neighbors are probably no better."""
+        now = self._env.now()
+        self._monitor.sample_pause(now - due_at, now)
 
     def channel_closed(self, link: LinkId) -> None:
         if (flow := self._flows.pop(link, None)) is not None:
@@ -160,9 +165,10 @@ class StallDetection(Layer):
     def _await_ack(self, flow: _Flow, ack_delay: float, now: float) -> None:
         timeout = ack_delay + self._reply_time() + self._monitor.timeout(now)
         flow.ack_due_at = now + timeout
-        self._env.call_later(timeout, partial(self._check_ack, flow, now))
+        self._env.call_later(timeout, partial(self._check_ack, flow, now, flow.ack_due_at))
 
-    def _check_ack(self, flow: _Flow, sent_at: float) -> None:
+    def _check_ack(self, flow: _Flow, sent_at: float, due_at: float) -> None:
+        self._note_timer(due_at)
         if self._neighbors.heard_at(flow.peer) <= sent_at:
             self._stall(flow)
 
@@ -172,15 +178,16 @@ class StallDetection(Layer):
         flow.received.add(self._env.now())
         if not flow.is_awaited and flow.received.patience() < self._beacon_interval and self._is_seeker(link):
             flow.is_awaited = True
-            self._check_stream(flow)
+            self._check_stream(flow, self._env.now())
 
-    def _check_stream(self, flow: _Flow) -> None:
+    def _check_stream(self, flow: _Flow, due_at: float) -> None:
+        self._note_timer(due_at)
         now = self._env.now()
         stream = flow.received
         was_due_at = stream.last_at + stream.longest
         deadline = max(stream.last_at + stream.patience(), was_due_at + self._reply_time())
         if deadline - now > 1e-9:
-            self._env.call_later(deadline - now, partial(self._check_stream, flow))
+            self._env.call_later(deadline - now, partial(self._check_stream, flow, deadline))
             return
         flow.is_awaited = False
         if self._neighbors.heard_at(flow.peer) <= was_due_at and not self._monitor.is_busy(now):

@@ -4,7 +4,8 @@ This is `parent_selection = "etx"`. The search costs fewer frames and yields sho
 paper's steps (maodv.py):
 
 0. A node leaves a lossy parent before the link breaks, if a much better one is in range.
-1. The orphan first asks only its likely parents. This is attempt 0. If they fail, it broadcasts.
+1. The orphan first asks only its likely parents. This is attempt 0. If they fail, it broadcasts, and
+   soon repeats that if nobody replies.
 2. The far end of a candidate replies itself, at any depth. Descendants forward only replies that improve on earlier
    ones, as in AODV (RFC 3561, section 6.7).
 3. The orphan selects by its new depth, in which a lossy link counts as several hops.
@@ -18,7 +19,7 @@ LOADED_POOR_COST = 13  # likewise while other traffic can destroy three beacons 
 SWITCH_GAIN = 3  # the factor by which that link must be cheaper
 SPARE_REPLIES = 2  # forwarded per request even if they are no improvement
 MAX_REQUESTS = 128  # whose forwarded replies are remembered
-REPEAT_WAIT = 0.025  # s without a reply, after which the first broadcast is repeated
+REPEAT_WAIT = 0.025  # s without a reply, after which a broadcast is repeated
 BUSY_BACKOFF = 0.05  # s, after a refusal by a root that is being repaired itself
 
 type ReplyRank = tuple[bool, int]  # a sort key, like the start of a `Rank`
@@ -37,6 +38,7 @@ class EtxRepair(MaodvRepair):
 
     def __init__(self) -> None:
         super().__init__()
+        self.was_answered = False  # in this search, so the subtree is not cut off
         self.awaited = 0  # replies of likely parents
         self.forwarded: BoundedDict[tuple[int, int], list[ReplyRank]] = BoundedDict(MAX_REQUESTS)  # best first
 
@@ -66,6 +68,7 @@ class EtxRepair(MaodvRepair):
 
     # ---- step 1: request
     def first_attempt(self, search: Search) -> None:
+        self.was_answered = False
         likely = self.likely_parents()
         if not likely:
             self.next_attempt(search)
@@ -76,12 +79,13 @@ class EtxRepair(MaodvRepair):
 
     def broadcast_request(self, search: Search) -> None:
         search.broadcast_request()
-        if search.attempt == 1:
-            self.call_later(REPEAT_WAIT * self.slowdown(), lambda: self.repeat_request(search))
+        if search.attempt == 1 or self.was_answered:
+            attempt = search.attempt
+            self.call_later(REPEAT_WAIT * self.slowdown(), lambda: self.repeat_request(search, attempt))
 
-    def repeat_request(self, search: Search) -> None:
+    def repeat_request(self, search: Search, attempt: int) -> None:
         """Broadcast again if nobody has replied. The old parent's retries often destroy a request."""
-        if search.attempt == 1 and not search.candidates and not self.joins and not self.is_channel_busy():
+        if search.attempt == attempt and not search.candidates and not self.joins and not self.is_channel_busy():
             search.broadcast_request()
 
     # ---- step 2: reply
@@ -93,6 +97,7 @@ class EtxRepair(MaodvRepair):
         return len(earlier) < SPARE_REPLIES or rank < earlier[0]
 
     def on_candidate(self, search: Search, candidate: Candidate) -> None:
+        self.was_answered = True
         asks_likely_parents = search.attempt == 0
         if not (asks_likely_parents and candidate.seeking):  # the broadcast may still find a tree with a leader
             super().on_candidate(search, candidate)

@@ -51,6 +51,8 @@ ON_AIR_SHARE: Final = 0.5
 MAX_HOST_DELAY: Final = 0.01
 # The shortest round trip is forgotten after this many seconds, because the neighbors change.
 HOST_DELAY_MEMORY: Final = 60.0
+# The longest delay of a reply or a timer falls to 1/e in this many seconds. Busy hosts pause again and again.
+PAUSE_MEMORY: Final = 20.0
 # This many seconds of unicasts are assumed to have had no retries, so that a single timeout has little weight.
 PRIOR_TIME: Final = 0.005
 
@@ -116,6 +118,8 @@ class CongestionMonitor:
         self._sampled_at = -math.inf
         self.base_round_trip = MAX_SAMPLE  # the shortest of late, which outlasts a pause in the samples
         self._base_sampled_at = -math.inf
+        self._pause = 0.0
+        self._paused_at = -math.inf
         self._host_delay = math.inf  # the least by which a round trip has lately exceeded its nominal airtime
         self._host_delay_at = -math.inf
         self._nominal_time = 0.0  # of the recent unicasts, with exponential decay
@@ -157,6 +161,17 @@ class CongestionMonitor:
         if round_trip <= self.base_round_trip or now - self._base_sampled_at > HOST_DELAY_MEMORY:
             self.base_round_trip = clamp(round_trip, 0.0, MAX_SAMPLE)
             self._base_sampled_at = now
+        self.sample_pause(round_trip - self.base_round_trip, now)
+
+    def sample_pause(self, seconds: float, now: float) -> None:
+        """Note by how much a reply or a timer was late."""
+        if seconds > MIN_PAUSE and seconds > self.longest_pause(now):
+            self._pause = min(seconds, MAX_SAMPLE)
+            self._paused_at = now
+
+    def longest_pause(self, now: float) -> float:
+        """Return how long this host, a neighbor or their radios have lately been unable to act."""
+        return self._pause * math.exp((self._paused_at - now) / PAUSE_MEMORY)
 
     def sample_unicast(self, nominal: float, round_trip: float, now: float) -> None:
         """Compare the round trip of unicasts with their airtime at the nominal rate. A timeout is infinite."""

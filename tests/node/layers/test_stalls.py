@@ -119,6 +119,40 @@ def test_a_slow_link_does_not_stall(sent, delay):
     assert count(sent, wire.Stalled, 0) == 0
 
 
+def freeze(world, host, seconds):
+    """Make a host handle its datagrams only after a pause, like a process that gets no processor."""
+    broker = world.sim.brokers[host]
+    waiting = []
+    broker.datagram_received = lambda *arguments: waiting.append(arguments)
+    world.run(seconds)
+    del broker.datagram_received
+    for arguments in waiting:
+        broker.datagram_received(*arguments)
+
+
+def test_a_sender_learns_how_long_its_peer_pauses():
+    world = ring()
+    world.subscribe(0, WANTED)
+    stream(world, 1, 0.02, 12)
+    for seconds in (0.03, 0.05, 0.08, 0.12, 0.12):
+        world.run(2)
+        freeze(world, 0, seconds)
+    world.run(1)
+    assert not world.kinds("link_lost")
+
+
+def test_a_child_that_was_given_up_in_a_pause_is_told_although_no_event_follows():
+    world = ring()
+    world.subscribe(2, WANTED)
+    for _ in range(2):
+        world.run(30)
+        world.publish(0, kind="a")
+        freeze(world, 2, 0.1)
+        world.run(0.4)
+        assert world.got(2) == list(world.published)
+        assert world.kinds("repair_ended")[-1][0] > world.clock.time - 0.4
+
+
 def test_an_idle_link_costs_nothing(sent):
     counts = []
     for is_on in (True, False):

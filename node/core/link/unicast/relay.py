@@ -52,7 +52,7 @@ MAX_PEERS = 256
 UNRESPONSIVE_AFTER = 10
 # Acknowledgements may be delayed once this node and its neighbors take this share of the time. On a quieter channel,
 # they cause few collisions, and immediate ones reveal a loss sooner.
-DELAYED_ACK_LOAD = 0.2
+DELAYED_ACK_LOAD = 0.1
 # A block lasts for this many seconds after its first message. A longer one saves more acknowledgements, but
 # sends more messages after a departed neighbor.
 BLOCK_TIME = 0.6
@@ -72,9 +72,9 @@ NUMBER_MASK: Final = (1 << 8 * NUMBER_BYTES) - 1
 MAX_EARLIER: Final = schema.bound("RELAY_ACK", "earlier") // NUMBER_BYTES
 
 
-def urgent_timeout(base_rate: float, monitor: CongestionMonitor) -> float:
+def urgent_timeout(base_rate: float, monitor: CongestionMonitor, now: float) -> float:
     """Return how long (s) an immediate reply can take on an idle channel, behind one unicast that fails."""
-    return failure_time(base_rate, RADIO_TRIES) + 2 * monitor.base_round_trip
+    return failure_time(base_rate, RADIO_TRIES) + 2 * monitor.base_round_trip + monitor.longest_pause(now)
 
 
 @dataclass(slots=True)
@@ -160,7 +160,7 @@ class Relay(Component):
             put_newest(self._block_started_at, destination, self._env.now(), MAX_PEERS)
         timeouts = ACK_TIMEOUTS[:tries]
         if is_urgent:
-            timeout = urgent_timeout(self._endpoint.config.base_rate, self._monitor)
+            timeout = urgent_timeout(self._endpoint.config.base_rate, self._monitor, self._env.now())
             timeouts = (timeout,) * len(timeouts)
         sent = _SentMessage(destination, envelope, failed, timeouts, is_urgent, self._env.now())
         if not wire.fits(sent.envelope):

@@ -42,6 +42,7 @@ from roamcast.node.util.fsm import transition
 from roamcast.node.util.timers import DriftFreeSchedule
 
 LINK_HISTORY = 64  # links remembered after a loss or a misdirected beacon
+STALLED_LEAVE_DELAY = 0.15  # s; while events wait, the radio's retries to the lost peer must not hold up the repair
 RATE_LIMIT_CLASSES: dict[type[wire.Message], str] = {
     wire.Rreq: "route_requests_to_parent",
     wire.Offer: "offers_to_parent",
@@ -195,15 +196,11 @@ class RootedTree(Tree, ABC):
             return
         del self.links[peer]
         self._lost_links.add_if_new(link)
-        if self._neighbors.has_stalled(peer):
-            # The radio's retries, even of a LEAVE, would hold up the repair. A peer that remains gets a RESET.
+        if notify and self._neighbors.has_stalled(peer):
             self._relay.abandon(peer)
+            self._env.call_later(STALLED_LEAVE_DELAY, partial(self._send_leave, link, reason))
         elif notify:
-            leave = wire.Leave(link.link_token)
-            if reason in ("unanswered", "suspended"):  # the peer may have left, and the MAC retries each attempt
-                self._relay.send(peer, leave, force=True, tries=1)
-            else:
-                self._relay.send(peer, leave, force=True)
+            self._send_leave(link, reason)
         if self.parent != peer:
             self._listener.lost(link, reason)
             return
@@ -214,6 +211,14 @@ class RootedTree(Tree, ABC):
         self._set_state(TreeState.ORPHAN)
         self._listener.lost(link, reason)
         self.start_repair(link, old_path)
+
+    def _send_leave(self, link: LinkId, reason: str) -> None:
+        peer = link.other_end(self.local)
+        leave = wire.Leave(link.link_token)
+        if reason in ("unanswered", "suspended"):  # the peer may have left, and the MAC retries each attempt
+            self._relay.send(peer, leave, force=True, tries=1)
+        else:
+            self._relay.send(peer, leave, force=True)
 
     def adopt_link(self, link: LinkId, parent: bool) -> None:
         """Add the new link of an exchange, without calling the listener."""
