@@ -19,7 +19,10 @@ class LinkTable:
             (dB), and NaN for the other.
         complete: Whether the table is the whole network. Otherwise a link follows the radio model until its first row.
         lines: The line in which the table's file first names each host, for error messages.
+        is_clock: Whether its file has times of day.
     """
+
+    is_clock = False
 
     def __init__(
         self, rows: np.ndarray | Iterable[LinkRow], complete: bool = False, lines: Mapping[str, int] = {}

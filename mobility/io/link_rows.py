@@ -52,7 +52,10 @@ class LinkRows:
         numbers = {self._hosts[name]: host for host, name in enumerate(names) if name in self._hosts}
         return LinkTable(self._rows, lines=self._lines).renumbered(numbers)
 
-    def movement(self) -> Movement:
+    def movement(self, is_clock: bool = False) -> Movement:
         """Return the network that consists of these links alone, in the file's own times."""
         table = self.table(self.names)
-        return Movement.of_link_table(self.names, table, float(table.rows["time"].max(initial=0.0)))
+        movement = Movement.of_link_table(self.names, table, float(table.rows["time"].max(initial=0.0)))
+        assert movement.link_table is not None
+        movement.link_table.is_clock = is_clock
+        return movement

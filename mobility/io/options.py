@@ -46,6 +46,15 @@ class TableOptions(BaseModel):
     time_format: str | None = Field(
         None, max_length=100, description='the notation of a table\'s times, as for `strptime`, such as `"%H%M%S"`'
     )
+    time_zone: str | None = Field(
+        None, max_length=100, description="the zone of a table's times, such as `\"UTC+2\"`; by default its heading's"
+    )
+    day_start: float | None = Field(
+        None,
+        ge=0,
+        lt=24,
+        description="h: a host or link whose first time of day is before this hour begins on the next day",
+    )
     encoding: Annotated[str, AfterValidator(_check_encoding)] | None = Field(
         None, description='the encoding of a table, such as `"cp1252"` for Windows-1252; by default UTF-8'
     )

@@ -16,12 +16,14 @@ from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables import availability, dates, times
 from roamcast.mobility.io.tables.column import Column
+from roamcast.mobility.io.tables.headings import zone_in
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
 from roamcast.mobility.io.textfile import WrongEncoding, read_lines
 from roamcast.topologies.scenario.inputs import publications
 from roamcast.topologies.scenario.keys import Tables
 
 FIRST_WITHOUT_GUESSES = 2  # the format of runs
+_APPLIED_ZONE = re.compile(r"(UTC|GMT)[-+](1[0-4]|0?\d)(:[0-5]\d)?\b")
 _NOTATIONS = {  # clocks that need time_format now
     r"\d{4}-\d\d-\d\d([ T_])\d\d([-.])\d\d[-.]\d\d": r"%Y-%m-%d\1%H\2%M\2%S",
     r"\d{4}-\d\d-\d\d([ T])\d\d:\d\d:\d\d:\d+": r"%Y-%m-%d\1%H:%M:%S:%f",
@@ -46,9 +48,8 @@ def _completed(given: Tables, file: Path, kind: Kind) -> Tables:
         options = Options(**{name: keys[name] for name in TABLE_OPTIONS if name in keys})
         try:
             if kind is publications.KIND and publications.format_of(file) == "jsonl":
-                for _ in read_lines(file):
-                    pass
-                return keys
+                clocks = sum(bool(re.search(r'"time"\s*:\s*"\d+:', line)) for line in read_lines(file))
+                return {"day_start": 0.0} | keys if clocks else keys
             table = read_table(file, Source(file, (file,), options), kind)
         except WrongEncoding:
             keys["encoding"] = "cp1252"
@@ -56,7 +57,9 @@ def _completed(given: Tables, file: Path, kind: Kind) -> Tables:
         for role, column in table.columns.items():
             keys = _number_keys(table, role, column) | keys
             if role in ("time", "date", *times.PERIOD_ROLES):
-                keys = _time_keys(table, column, "time_unit" in given) | keys
+                keys = _time_keys(table, column, "time_unit" in given) | _zone_keys(column) | keys
+                if dates.CLOCK.match(column.first) or keys.get("time_format") == times.HHMMSS:
+                    keys.setdefault("day_start", 0.0)  # all hosts began on one day
     return keys
 
 
@@ -74,6 +77,12 @@ def _number_keys(table: Table, role: str, column: Column) -> Tables:
     except TraceError:
         return {"decimal": "," if table.container.separator == ";" and "," in "".join(column.shapes) else "."}
     return {}
+
+
+def _zone_keys(column: Column) -> Tables:
+    """Only dates with separators were moved to UTC, and only by one notation of a zone."""
+    was_applied = _APPLIED_ZONE.search(column.heading) and not (column.marks or dates.CLOCK.match(column.first))
+    return {"time_zone": "UTC"} if zone_in(column.heading) and not was_applied else {}
 
 
 def _time_keys(table: Table, column: Column, has_unit: bool) -> Tables:

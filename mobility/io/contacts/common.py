@@ -7,10 +7,11 @@ from collections.abc import Collection, Iterator
 import numpy as np
 
 from roamcast.mobility.contacts import CONTACT
-from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.base import Head, Source
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.samples import MAX_NAME, sort_numerically
-from roamcast.mobility.io.tables.table import Table
+from roamcast.mobility.io.tables.containers import head_rows
+from roamcast.mobility.io.tables.table import Table, is_value
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, natural_key, read_lines
 from roamcast.mobility.io.values import number, quote
 from roamcast.mobility.movement import Movement
@@ -41,6 +42,12 @@ def named_contacts(movement: Movement) -> list[tuple[str, str, float, float]]:
     """Return (host, host, up, down) of each contact of a contact trace, sorted by up."""
     assert movement.links is not None
     return [(movement.names[i], movement.names[j], up, down) for i, j, up, down in movement.links.tolist()]
+
+
+def value_rows(head: Head) -> list[list[str]]:
+    """Return the first rows of a file below its header, for recognizing its format."""
+    rows = list(head_rows(head))
+    return rows[1:] if rows and not any(map(is_value, rows[0])) else rows
 
 
 class ContactParser:

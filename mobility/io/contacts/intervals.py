@@ -16,10 +16,11 @@ from roamcast.mobility.io.contacts.common import (
     format_declarations,
     named_contacts,
     to_microseconds,
+    value_rows,
 )
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, name_in, roles_by_heading
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table
 from roamcast.mobility.io.tables.times import read_ends, read_moments
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
-from roamcast.mobility.io.contacts.common import MAX_RECORDS, ContactParser, to_microseconds
+from roamcast.mobility.io.contacts.common import MAX_RECORDS, ContactParser, to_microseconds, value_rows
 from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.headings import TIME_HEADINGS, roles_by_heading
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table, value_rows
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table
 from roamcast.mobility.io.tables.times import read_moments
 from roamcast.mobility.io.textfile import FormatMismatch
 from roamcast.mobility.io.values import is_number

@@ -1,15 +1,4 @@
-"""Reads when hosts were up from a table.
-
-A row is one of these:
-
-    time, node, state       a change or a sample of the state, such as "60 ann down"
-    node, down, up          an outage, or a session if `up` is the earlier time in all rows;
-                            `duration` may replace the later one
-    node, start, end        a period, which `state` calls up or down; `duration` may replace `end`
-
-Without a state, periods could be either. They are sessions if each host has one from time 0 and the table has no other
-column, such as a cause. Otherwise they are refused.
-"""
+"""Reads when hosts were up from a table of states or periods: docs/how-to/simulate/scenarios.md, "Add churn"."""
 
 import math
 import re

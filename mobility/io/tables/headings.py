@@ -41,10 +41,13 @@ _SPELLINGS = {
 _UNITS = {unit: unit for unit in [*SECONDS, *METERS, *DEGREES]}
 _UNITS |= {word: unit for unit, words in _SPELLINGS.items() for word in [unit, *words.split()]}
 _UNITS |= {"hh:mm": "h", "h:mm": "h", "mm:ss": "min", "m:ss": "min"}
+_OFFSET = r"(?i:\b(utc|gmt)\b( ?[-+−] ?[\d:.]+)?)|(?<=[(\[])[-+]\d\d:?\d\d\b"
+_ZONE_NAME = r"[A-Z]{2,3}[TZ]|MSK|(?i:[cew]es?t|(africa|america|asia|australia|europe|pacific)/\w+)"
+ZONE = re.compile(rf"{_OFFSET}|\b({_ZONE_NAME})\b(?=[^(\[]*[)\]])")  # a name counts only in brackets
 # Remarks in brackets that leave the scale of a number alone: zones, origins, directions and ranges.
 _REMARKS = re.compile(
     r"\b(in|a\.?s\.?l|msl|wgs ?84|local|iso|unix|epoch|n|e|north|east|0 ?(-|\.\.|to) ?1|(since|from|after|above) .*)\b"
-    r"|\b(utc|gmt)\b([-+][\d:]+)?"
+    rf"|{_OFFSET}"
 )
 
 
@@ -72,6 +75,11 @@ def unit_in(heading: str) -> str | None:
     text = _split(heading)[1]
     unit = _REMARKS.sub("", text).strip(" .,") if text != "in" else text
     return _UNITS.get(unit, unit or None)
+
+
+def zone_in(heading: str) -> str:
+    """Return the time zone that a heading states, as it is written, or nothing. An offset beats a name."""
+    return max((zone[0] for zone in ZONE.finditer(heading)), key=lambda zone: zone[-1].isdigit(), default="")
 
 
 def is_unit(cell: str) -> bool:

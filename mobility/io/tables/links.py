@@ -17,7 +17,7 @@ from roamcast.mobility.io.options import TABLE_OPTIONS
 from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
-from roamcast.mobility.io.tables.times import read_moments
+from roamcast.mobility.io.tables.times import Times, read_moments
 from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.link_table import LinkTable
@@ -85,7 +85,12 @@ def _read(source: Source) -> Movement:
     if is_log and table.columns.keys() & _VALUES == {"signal"} and not source.options.max_gap:
         found = "found signals over time, as in a log of received frames, in which no row ends a link"
         raise table.error(f"{found}; {_END_HINT}")
-    measurements = sorted(_measurements(table))
+    times = Times(np.zeros(len(table.lines)))
+    pairs = list(zip(map(sys.intern, table.columns["sender"].cells), map(sys.intern, table.columns["receiver"].cells)))
+    if "time" in table.columns:
+        times = read_moments(table, "time", pairs)
+        table.columns["time"].require(times.seconds)
+    measurements = sorted(_measurements(table, times.seconds, pairs))
     channels = {one.channel for one in measurements if one.channel}
     if (surveyed := _k7_channels(table)) is not None:
         channels.update(surveyed)
@@ -113,16 +118,12 @@ def _read(source: Source) -> Movement:
             source.count(f"links ended after {max_gap:g} s without a row")
     elif surveyed is None:
         _warn_about_silent_links(source, measurements)
-    return links.movement()
+    return links.movement(times.is_clock)
 
 
-def _measurements(table: Table) -> Iterator[_Measurement]:
+def _measurements(table: Table, times: np.ndarray, links: Sequence[tuple[str, str]]) -> Iterator[_Measurement]:
     columns = table.columns
-    links = list(zip(map(sys.intern, columns["sender"].cells), map(sys.intern, columns["receiver"].cells)))
     channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
-    times = np.zeros(len(links))
-    if "time" in columns:
-        times = columns["time"].require(read_moments(table, "time", links).seconds)
     values = np.full(len(links), math.nan)
     are_ratios = np.zeros(len(links), dtype=bool)
     for role in filter(columns.__contains__, _VALUES):

@@ -18,7 +18,7 @@ from roamcast.mobility.io.tables import headings
 from roamcast.mobility.io.tables.column import BLOCK, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import container_of, head_rows
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
-from roamcast.mobility.io.tables.times import read_moments
+from roamcast.mobility.io.tables.times import Times, day_offsets, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
@@ -95,12 +95,13 @@ def read(source: Source) -> Movement:
     kind = replace(KIND, select=partial(_select, in_meters=source.options.coordinates == "meters"))
     are_parts = any(file.parent != source.path or _SPARK_PART.match(file.name) for file in source.files)
     samples = Samples(source)
-    degrees = set[bool]()
     paths = [source.path] if are_parts else source.files
-    for path in paths:
-        degrees.add(_add_rows(read_table(path, source, kind), kind, samples))
+    tables = [read_table(path, source, kind) for path in paths]
+    degrees = set[bool]()
+    for table, times in zip(tables, _times_of_all(source, tables)):
+        degrees.add(_add_rows(table, times, kind, samples))
         if len(degrees) > 1:
-            raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")
+            raise TraceError(table.path, 1, "found degrees and meters in one folder; use the same in all files")
     if not len(samples) and NO_FIX in source.counts:
         raise TraceError(source.path, None, 'found no row with a fix; if the positions are valid, use no_fix = "use"')
     movement = samples.movement(degrees=degrees.pop(), recorded=True)
@@ -108,15 +109,34 @@ def read(source: Source) -> Movement:
     return movement.replace(open_ended=is_handwritten)
 
 
-def _add_rows(table: Table, kind: Kind, samples: Samples) -> bool:
+def _times_of_all(source: Source, tables: Sequence[Table]) -> list[np.ndarray]:
+    """Return the times (s) of each table. With times of day, a file may begin on the day after the others."""
+    times = list(map(_times, tables))
+    if not all(own.is_clock for own in times):
+        return [own.seconds for own in times]
+    edges = [extreme.reduce(own.seconds, initial=math.nan) for own in times for extreme in (np.fmin, np.fmax)]
+    offsets = day_offsets(source, np.array(edges), np.arange(len(times)).repeat(2).tolist())
+    return [own.seconds + offset for own, offset in zip(times, offsets[::2])]
+
+
+def _times(table: Table) -> Times:
+    if not table.source.options.columns and _labels_points(table.columns):
+        reading = f"the column {quote(table.columns.pop('node').heading)} is taken to label the points of one host"
+        table.source.guess(reading, f"use {table.columns_key()} for hosts, or {table.columns_key(node='-')}")
+    hosts = table.columns["node"].cells if "node" in table.columns else Cells()
+    if "time" in table.columns:
+        return read_moments(table, "time", hosts)
+    _refuse_second_positions(table, hosts)
+    return Times(np.full(len(table.lines), math.nan))
+
+
+def _add_rows(table: Table, times: np.ndarray, kind: Kind, samples: Samples) -> bool:
     """Add a table's positions, and return whether they are in degrees."""
     source = table.source
-    hosts = _hosts(table, samples)
-    if "time" in table.columns:
-        times = read_moments(table, "time", hosts).seconds
-    else:
-        _refuse_second_positions(table, hosts)
-        times = np.full(len(table.lines), math.nan)
+    file_name = samples.begin(table.path)
+    hosts = table.columns["node"].cells if "node" in table.columns else Cells([file_name] * len(times))
+    if "node" not in table.columns:
+        samples.declare(1, file_name, once=True)
     points, degrees = _points(table)
     is_timed = ~np.isnan(times)
     is_placed = ~np.isnan(points[:, 0])
@@ -138,18 +158,6 @@ def _add_rows(table: Table, kind: Kind, samples: Samples) -> bool:
         rows = start + np.flatnonzero(is_used[start : start + BLOCK])
         samples.extend(lines[rows], islice(used_hosts, len(rows)), times[rows], points[rows])
     return degrees
-
-
-def _hosts(table: Table, samples: Samples) -> Cells:
-    """Return the host of each row."""
-    file_name = samples.begin(table.path)
-    if not table.source.options.columns and _labels_points(table.columns):
-        reading = f"the column {quote(table.columns.pop('node').heading)} is taken to label the points of one host"
-        table.source.guess(reading, f"use {table.columns_key()} for hosts, or {table.columns_key(node='-')}")
-    if "node" in table.columns:
-        return table.columns["node"].cells
-    samples.declare(1, file_name, once=True)
-    return Cells([file_name] * len(table.lines))
 
 
 def _labels_points(columns: Mapping[str, Column]) -> bool:

@@ -22,7 +22,7 @@ from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables.column import BLOCK, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import Container, head_rows
 from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, Row, Rows, trimmed
-from roamcast.mobility.io.tables.headings import find_roles, is_unit, name_in, unit_in
+from roamcast.mobility.io.tables.headings import ZONE, find_roles, is_unit, name_in, unit_in
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, Truncated, WrongEncoding, list_folder
 from roamcast.mobility.io.values import quote
 from roamcast.util import csv_export
@@ -32,7 +32,6 @@ FREE_TEXT = "*"  # as the last heading, it takes any number of cells
 _HOST_ROLES = ("node", "host", "sender", "receiver", "a", "b")
 _MAX_UNUSED, _MAX_FOUND = 4, 12  # headings that the summary and a refusal list
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
-_ZONE = re.compile(r"(?i)(utc|gmt) ?[-+][\d:]+")  # a heading may state one, as in `time (UTC+5:30)`
 _TOTALS = frozenset(("grand total", "total", "totals", "sum", "summe", "gesamt"))
 _SAVED_INTEGER = re.compile(r"\d\.\d{18}e\+[01]\d")  # as numpy.savetxt writes the number of a host
 _DATE_ROLES = {"startdate": "start", "enddate": "end"}
@@ -94,10 +93,6 @@ class Table:
         """Return the key `columns` for this table with some roles renamed, for a message."""
         return f'columns = "{",".join(renamed.get(role, role or SKIPPED) for role in self.roles)}"'
 
-    def skip(self, role: str) -> None:
-        """Drop a column that has turned out to be of no use."""
-        self.source.assume(f"unused columns {quote(self.columns.pop(role).heading)}")
-
     def plain_numbers(self, column: Column) -> Iterator[str]:
         """Return a column's numbers as Python writes them, and "nan" for missing ones."""
         mark = self.source.options.decimal or column.decimal_mark(self.columns.values(), self.container.separator)
@@ -124,13 +119,7 @@ class Table:
 
 def is_value(cell: str) -> bool:
     """Return whether a cell looks like a number, a time or a point, and therefore not like a heading."""
-    return bool(_VALUE.search(_ZONE.sub("", cell)))
-
-
-def value_rows(head: Head) -> list[list[str]]:
-    """Return the first rows of a file below its header, for recognizing its format."""
-    rows = list(head_rows(head))
-    return rows[1:] if rows and not any(map(is_value, rows[0])) else rows
+    return bool(_VALUE.search(ZONE.sub("", cell)))
 
 
 def listed(headings: Sequence[str], most: int = _MAX_FOUND) -> str:

@@ -13,26 +13,28 @@ from typing import NamedTuple
 
 import numpy as np
 
+from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.tables import dates
 from roamcast.mobility.io.tables.column import Column, is_numeric
 from roamcast.mobility.io.tables.dates import CLOCK
+from roamcast.mobility.io.tables.headings import zone_in
 from roamcast.mobility.io.tables.table import Table
-from roamcast.mobility.io.values import infer_time_unit
+from roamcast.mobility.io.values import infer_time_unit, quote
 
 MIN_UNIX_TIME = 1e8  # s; a later time is taken for a date (this is in 1973)
 DAY = SECONDS["d"]
 PERIOD_ROLES = ("start", "end", "down", "up")
 HHMMSS = "%H%M%S"  # GPS's time of day
 _COMPACT_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d([0-2]\d([0-5]\d([0-5]\d(\d\d\d|\.\d+)?)?)?)?")
-_ZONE_IN_HEADING = re.compile(r"(?:UTC|GMT) ?([-+])(1[0-4]|0?\d)(?::([0-5]\d))?\b")
-_ZONE = re.compile(r":.*(Z|UTC|GMT|[-+]\d\d)")
+_HAS_ZONE = re.compile(r":.*(Z|UTC|GMT|[-+]\d\d)")  # of a cell
 _DURATION = re.compile(
     r"(\d+ days?,? )?\d+:\d\d:\d\d(\.\d+)?|P(?=.*\d)(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?"
     r"|(\d+(\.\d+)? ?(days?|hours?|minutes?|seconds?|min|sec|[mun]s|[dhms]) ?)+"
 )
 _NS3 = re.compile(r"^\+\d+(\.\d+)?(e[-+]\d\d)?")  # ns-3 writes +1.5s and +1e+09ns
 _EXPECTED = 'expected a number, or in all cells a time such as {}, or a key such as time_format = "%Y-%m-%d %H-%M-%S"'
+_SHORTER = 0.4  # a table from 23:00 to 05:00 is a night, and one from 07:00 to 23:00 a day
 # Spreadsheets count days from 1899-12-30.
 _SERIAL_1970 = 25569
 _SERIAL_2000, _SERIAL_2040 = 36526, 51136
@@ -63,10 +65,33 @@ def read_moments(table: Table, role: str, series: Iterable[Hashable] = ()) -> Ti
     times = _dated(table, column, f"{role}_date" if f"{role}_date" in table.columns else "date", unit)
     if not times.is_clock:
         return times
-    unwrapped = _pass_midnight(times.seconds, list(series) or [None] * len(table.lines))
+    unwrapped, clocks = _pass_midnight(times.seconds, list(series) or [None] * len(table.lines))
     if (unwrapped > times.seconds).any():
         table.source.guess("times of day that go back are taken to be on the next day", "add a column of dates")
-    return times._replace(seconds=unwrapped)
+    return times._replace(seconds=unwrapped + day_offsets(table.source, unwrapped, clocks))
+
+
+def day_offsets(source: Source, seconds: np.ndarray, series: Sequence[Hashable]) -> np.ndarray:
+    """Return a day (s) for each row of a series that begins after a midnight before which others began, or else 0.
+
+    The option `day_start` decides, or else a guess: the table becomes far shorter, or fits into a day.
+    """
+    numbers = {one: number for number, one in enumerate(dict.fromkeys(series))}
+    rows = np.fromiter(map(numbers.__getitem__, series), int)
+    firsts, lasts = np.full((2, len(numbers)), math.nan)
+    np.fmin.at(firsts, rows, seconds)
+    np.fmax.at(lasts, rows, seconds)
+    day_start = (source.options.day_start or 0.0) * SECONDS["h"]
+    order = firsts.argsort()[: np.isfinite(firsts).sum()]
+    if source.options.day_start is None and len(order) > 1:
+        length = lasts[order].max() - firsts[order[0]]
+        ends = np.maximum.accumulate(lasts[order[:-1]] + DAY).clip(min=lasts[order].max())
+        lengths = ends - firsts[order[1:]]  # if the table begins with its second series, its third, and so on
+        if lengths.min() < (DAY if length >= DAY else _SHORTER * length):
+            day_start = firsts[order[1 + lengths.argmin()]]
+            hint = f"use day_start = {day_start // SECONDS['h']:g}, or 0 if all begin on one day"
+            source.guess("hosts or links that begin early in the day are taken to begin after midnight", hint)
+    return np.where(firsts[rows] < day_start, DAY * (firsts >= day_start).any(), 0.0)
 
 
 def read_ends(table: Table, role: str, starts: Times) -> np.ndarray:
@@ -102,16 +127,21 @@ def _dated(table: Table, column: Column, date_role: str, unit: str | None) -> Ti
     """Read a column of moments. Times of day take their dates from another column, if there is one."""
     format = table.source.options.time_format
     if date_role in table.columns and not takes_dates(column, table.columns[date_role], format):
-        table.skip(date_role)
+        table.source.assume(f"unused columns {quote(table.columns.pop(date_role).heading)}")
     days = table.columns.get(date_role)
     if days and not format and is_numeric(column.first):
         format = HHMMSS
     times = _formatted(table, column, format) if format else _read(table, column, "h" if days else unit)
-    zone = _ZONE_IN_HEADING.search(f"{column.heading} {days.heading if days else ''}")
-    if zone and (format or not is_numeric(column.first)) and not _ZONE.search(column.first):
-        offset = int(f"{zone[1]}1") * (3600 * int(zone[2]) + 60 * int(zone[3] or 0))
-        times = times._replace(seconds=times.seconds - offset)
-    return Times(_dates(table, days.mapped(_day_alone)) + times.seconds) if days else times
+    if days:
+        times = Times(_dates(table, days.mapped(_day_alone)) + times.seconds)
+    zone = table.source.options.time_zone or zone_in(f"{column.heading} {days.heading if days else ''}")
+    is_local = times.is_clock or (times.is_dated and times.unit in (None, "d"))  # unlike Unix times and durations
+    if not (zone and is_local) or _HAS_ZONE.search(column.first):
+        return times
+    seconds = times.seconds + dates.unix_time(f"1970-01-01 00:00 {zone.replace(' ', '').replace('−', '-').upper()}")
+    if "." in zone or np.isnan(seconds).all():  # dateutil would drop the fraction of UTC+5.5
+        raise table.error(f'found the zone {quote(zone)}; give its offset, such as time_zone = "UTC+2"')
+    return times._replace(seconds=seconds % DAY if times.is_clock else seconds)
 
 
 def _read(table: Table, column: Column, unit: str | None) -> Times:
@@ -256,24 +286,25 @@ def _day_alone(cell: str) -> str:
     return f"20{day}" if len(day) == 6 and day.isdecimal() else day  # yymmdd
 
 
-def _pass_midnight(seconds: np.ndarray, series: Sequence[Hashable]) -> np.ndarray:
-    """Add a day whenever a clock goes back by more than twelve hours.
+def _pass_midnight(seconds: np.ndarray, series: Sequence[Hashable]) -> tuple[np.ndarray, Sequence[Hashable]]:
+    """Add a day whenever a clock goes back by more than twelve hours. Return the times, and the clock of each.
 
     A log whose series take turns in the order of time has one clock. Otherwise each series has its own.
     """
     steps = np.diff(seconds)
     short_steps = steps[np.abs(steps) < DAY / 2]
     if (short_steps < 0).any() and not (short_steps > 0).any() and (steps > DAY / 2).any():  # the newest come first
-        return _pass_midnight(seconds[::-1], series[::-1])[::-1]
+        forward, clocks = _pass_midnight(seconds[::-1], series[::-1])
+        return forward[::-1], clocks[::-1]
     turns = sum(1 for _ in groupby(series))
     if turns > len(set(series)):
-        shared = _pass_midnight(seconds, [None] * len(series))
-        if not (np.diff(shared) < 0).any():
-            return shared
+        shared, clocks = _pass_midnight(seconds, [None] * len(series))
+        if not (np.diff(shared) < 0).any() and (shared > seconds).any():
+            return shared, clocks
     latest: dict[Hashable, float] = {}
     times = seconds.tolist()
     for row, (clock, time) in enumerate(zip(series, times)):
         if not math.isnan(time):
             days = math.ceil((latest.get(clock, time) - time) / DAY - 0.5)
             times[row] = latest[clock] = time + DAY * max(days, 0)
-    return np.array(times)
+    return np.array(times), series

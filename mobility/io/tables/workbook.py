@@ -5,7 +5,6 @@ import re
 import zipfile
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
 from datetime import timedelta
 from itertools import islice
 from pathlib import Path
@@ -31,52 +30,44 @@ def read_rows(path: Path, source: Source, is_header: IsHeader) -> Rows:
         raise TraceError(path, None, f"found no sheet {quote(name)} with rows; {choices}" if sheets else "found no row")
     if len(fitting) > 1 and not source.options.sheet:
         source.guess(f"only the sheet {quote(name)} is read", choices)
-    with _open(path) as (book, is_ods):
-        sheet = book.get_sheet_by_name(name, load_merged_cells=not is_ods)
-        yield from enumerate(_rows(sheet) if is_ods else _unmerged_rows(sheet, is_header), 1)
+    sheet, merged = next((sheet, merged) for sheet, merged in _sheets(path) if sheet.name == name)
+    bottoms = {corner: bottom for corner, (bottom, _) in merged}
+    above: dict[int, tuple[int, str]] = {}  # by column: the last row and the value of its latest merged cell
+    for row, cells in enumerate(_rows(sheet)):  # a merged cell holds in each of its rows, unless it is a heading
+        for column, cell in enumerate(cells):
+            if (bottom := bottoms.get((row, sheet.start[1] + column))) and not is_header(cells):
+                above[column] = bottom, cell
+            elif column in above and row <= above[column][0]:
+                cells[column] = above[column][1]
+        yield row + 1, cells
 
 
 def heads(path: Path) -> dict[str, list[list[str]]]:
     """Return the first rows of each visible sheet that has any. Raises TraceError."""
-    from python_calamine import SheetVisibleEnum
-
-    with _open(path) as (book, _):
-        names = [sheet.name for sheet in book.sheets_metadata if sheet.visible == SheetVisibleEnum.Visible]
-        sheets = (book.get_sheet_by_name(name, load_merged_cells=False) for name in names)
-        filled = ((sheet.name, filter(None, map(trimmed, _rows(sheet)))) for sheet in sheets if sheet.height)
-        return {name: head for name, rows in filled if (head := list(islice(rows, HEAD_LINES)))}
+    filled = ((sheet.name, filter(None, map(trimmed, _rows(sheet)))) for sheet, _ in _sheets(path) if sheet.height)
+    return {name: head for name, rows in filled if (head := list(islice(rows, HEAD_LINES)))}
 
 
-@contextmanager
-def _open(path: Path) -> Iterator[tuple[Any, bool]]:
-    """Yield the workbook, and whether it is an .ods file, whose merged cells calamine does not report."""
-    from python_calamine import CalamineError, CalamineWorkbook
+def _sheets(path: Path) -> Iterator[tuple[Any, list[Any]]]:
+    """Yield each visible sheet with the corners of its merged cells."""
+    from python_calamine import CalamineError, CalamineWorkbook, SheetVisibleEnum
 
     with open_bytes(path) as stream:
         data = stream.read()
+    is_ods = b"META-INF/manifest.xml" in data  # calamine does not report its merged cells
     try:
         if data.startswith(b"PK"):  # .xls is no archive, and has at most 65,536 rows
             _check(path, zipfile.ZipFile(io.BytesIO(data)))
-        yield CalamineWorkbook.from_filelike(io.BytesIO(data)), b"META-INF/manifest.xml" in data
+        book = CalamineWorkbook.from_filelike(io.BytesIO(data))
+        for name in (sheet.name for sheet in book.sheets_metadata if sheet.visible == SheetVisibleEnum.Visible):
+            sheet = book.get_sheet_by_name(name, load_merged_cells=not is_ods)
+            yield sheet, [] if is_ods else sheet.merged_cell_ranges
     except CalamineError, zipfile.BadZipFile, zlib.error, EOFError, OSError, RuntimeError, ValueError:
         raise TraceError(path, None, "not a workbook, or a damaged or encrypted one; save it as CSV") from None
 
 
 def _rows(sheet: Any) -> Iterator[list[str]]:
     return (list(map(_to_text, values)) for values in sheet.iter_rows(preserve_errors=True))
-
-
-def _unmerged_rows(sheet: Any, is_header: IsHeader) -> Iterator[list[str]]:
-    """Yield the rows, with the value of a merged cell in each row that it covers. A heading stays in the header."""
-    bottoms = {corner: bottom for corner, (bottom, _) in sheet.merged_cell_ranges}
-    above: dict[int, tuple[int, str]] = {}  # by column: the last row and the value of its latest merged cell
-    for row, cells in enumerate(_rows(sheet)):
-        for column, cell in enumerate(cells):
-            if (bottom := bottoms.get((row, sheet.start[1] + column))) and not is_header(cells):
-                above[column] = bottom, cell
-            elif column in above and row <= above[column][0]:
-                cells[column] = above[column][1]
-        yield cells
 
 
 def _check(path: Path, archive: zipfile.ZipFile) -> None:

@@ -33,6 +33,17 @@ def test_a_stored_log_keeps_its_reading(tmp_path, rows, times, values):
     assert ([row.time for row in log], [row.event["a"] for row in log]) == (times, values)
 
 
+def test_the_hosts_of_a_stored_log_begin_on_one_day(tmp_path):
+    log = load(tmp_path, "workload.log", "time;host;a\n23:59:00;0;1\n01:00:00;1;2").logged_publications()
+    assert [(row.time, row.host) for row in log] == [(0, 1), (82740, 0)]
+
+
+@pytest.mark.parametrize(("zone", "hour"), [("CEST", 10), ("UTC+0200", 10), ("UTC+2", 8)])
+def test_a_stored_log_keeps_its_zone(tmp_path, zone, hour):
+    log = load(tmp_path, "workload.log", f"time ({zone});host;a\n2026-05-01 10:00:00;0;1").publication_log()
+    assert log.start % 86400 == hour * 3600
+
+
 def test_stored_churn_keeps_its_reading_but_a_newer_run_has_its_keys(tmp_path):
     churn = "node,down,up,cause\n1,3/4/2026 9:04:00,3/4/2026 9:06:00,Tür"
     assert load(tmp_path, "churn.trace", churn).downtime() == {1: [(0, 120)]}

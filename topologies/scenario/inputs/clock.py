@@ -5,13 +5,17 @@ Beside a movement without such times, it begins at its first row. Plain numbers 
 they all come after it and are among the movement's own times. See docs/reference/formats/index.md.
 """
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, time
 from typing import NamedTuple
 
 from roamcast.diagnostics import Diagnostic
+from roamcast.mobility.io.options import SECONDS, TableOptions
+from roamcast.mobility.io.tables import dates
 from roamcast.mobility.io.tables.times import DAY, MIN_UNIX_TIME
 from roamcast.topologies.scenario.errors import InputError
 
+HOUR = SECONDS["h"]
+NIGHT = 3 * HOUR  # beside a movement that comes this near to midnight, a table may have times of two days
 MAX_UNIX_TIME = 1e11  # s; a later time is shown as a number, because dates end with the year 9999
 
 
@@ -41,12 +45,31 @@ class Placement(NamedTuple):
     warnings: tuple[Diagnostic, ...] = ()
 
 
-def place(table: Extent, axis: Axis, key: str, given: float | None) -> Placement:
+def with_day_start[Keys: TableOptions](options: Keys, axis: Axis) -> Keys:
+    """Return a table's options with the `day_start` that puts its times of day around the movement, if that tells."""
+    if options.day_start is not None or axis.zero < HOUR or axis.end - axis.zero >= DAY:
+        return options
+    start = axis.zero % DAY
+    end = start + (axis.end - axis.zero)
+    is_at_night = start < NIGHT or end > DAY - NIGHT
+    opposite = (start + end + DAY) / 2 % DAY
+    return options.model_copy(update={"day_start": opposite / HOUR if is_at_night else 0.0})
+
+
+def follows(table: Extent, axis: Axis) -> bool:
+    """Return whether a table that could count from the start of the run has the movement's times of day instead."""
+    return table.is_clock and axis.zero >= HOUR and _meets(table, axis)
+
+
+def _meets(table: Extent, axis: Axis) -> bool:
+    start = _in_own_times(table, axis.start)
+    return table.first <= start + (axis.end - axis.start) and start - (axis.start - axis.zero) <= table.last
+
+
+def place(table: Extent, axis: Axis, key: str, given: float | time | None) -> Placement:
     """Place a table. `given` is the value of `key`, such as churn.start. Raises InputError."""
-    if given is not None and given >= MIN_UNIX_TIME:
-        return Placement(_in_own_times(table, given))
     if given is not None:
-        return Placement(given + (table.first if table.is_dated else 0.0))
+        return _place_at(table, key, given)
     default = table.first if table.is_dated else 0.0
     is_comparable = table.is_clock or (table.first >= MIN_UNIX_TIME) == (axis.start >= MIN_UNIX_TIME)
     if not (axis.zero and is_comparable):
@@ -56,17 +79,36 @@ def place(table: Extent, axis: Axis, key: str, given: float | None) -> Placement
             )
         return Placement(default)
     start = _in_own_times(table, axis.start)
-    meets = table.first <= start + (axis.end - axis.start) and start - (axis.start - axis.zero) <= table.last
-    if meets and (table.is_dated or table.first >= axis.duration):
+    meets = _meets(table, axis)
+    if follows(table, axis) or (meets and (table.is_dated or table.first >= axis.duration)):
         return Placement(start)
     if table.is_dated:
         found = f"times from {span(table.first, table.last, table.is_clock)}, but a movement from"
         found += f" {span(axis.zero, axis.end, table.is_clock and axis.zero < MIN_UNIX_TIME)}"
-        zone = 'state their zone in the headings, as in "time (UTC+1)"'
+        zone = 'state their zone in the headings, or with time_zone = "UTC+1"'
         raise InputError(found, f"{zone}, or set {key} to the table's date and time at which the run begins")
     if meets:
-        return guess(0.0, key, f"the table's times count from the run's start, which is {axis.start:g} s in the trace")
+        reading = f"the table's times count from the run's start, which is {axis.start:.12g} s in the trace"
+        return guess(0.0, key, reading)
     return Placement(0.0)
+
+
+def _place_at(table: Extent, key: str, given: float | time) -> Placement:
+    """Place a table by a time of day, a date, or the seconds since its first date."""
+    if isinstance(given, time):
+        seconds = dates.unix_time(f"1970-01-01 {given}")
+        if table.first >= MIN_UNIX_TIME:
+            return Placement(seconds + DAY * round((table.first - seconds) / DAY))
+        return Placement(_in_own_times(table, seconds))
+    if given >= MIN_UNIX_TIME:
+        return Placement(_in_own_times(table, given))
+    if not table.is_dated:
+        return Placement(given)
+    if table.first + given <= table.last:
+        return Placement(table.first + given)
+    reading = f"{given:.12g} s count from the table's first row, so the run begins after its last"
+    warning = Diagnostic("guessed-reading", key, reading, "write a date, or a time of day such as 10:00:00")
+    return Placement(table.first + given, (warning,))
 
 
 def stored_start(table: Extent, start: float) -> float:
@@ -79,7 +121,7 @@ def span(start: float, end: float, is_clock: bool = False) -> str:
     if not (is_clock or MIN_UNIX_TIME <= start <= end <= MAX_UNIX_TIME):
         return f"{start:.12g} to {end:.12g} s"
     notation = "%H:%M:%S" if is_clock else "%Y-%m-%d %H:%M:%S"
-    return " to ".join(f"{datetime.fromtimestamp(time, UTC):{notation}}" for time in (start, end)) + " UTC"
+    return " to ".join(f"{datetime.fromtimestamp(edge, UTC):{notation}}" for edge in (start, end)) + " UTC"
 
 
 def _in_own_times(table: Extent, moment: float) -> float:
@@ -92,5 +134,5 @@ def _in_own_times(table: Extent, moment: float) -> float:
 
 def guess(start: float, key: str, reading: str) -> Placement:
     """Return a start with the warning that explains it."""
-    hint = "set this key to the table's time at which the run begins"
+    hint = "set this key to the table's time, such as 10:00:00, at which the run begins"
     return Placement(start, (Diagnostic("guessed-reading", key, reading, hint),))

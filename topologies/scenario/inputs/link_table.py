@@ -40,14 +40,15 @@ def place(file: str, axis: clock.Axis, options: LinksOptions | None) -> clock.Pl
     movement = read(file, options)
     zero = movement.time_offset
     given = options.start if options else None
-    if not zero:  # its numbers count from the start of the trace
-        return clock.Placement(axis.start - axis.zero if given is None else given)
-    extent = clock.Extent(zero, zero + movement.duration, is_dated=True, is_clock=zero < DAY)
+    is_clock = zero < DAY if zero else movement.link_table is not None and movement.link_table.is_clock
     key = "radio.links_options.start"
+    extent = clock.Extent(zero, zero + movement.duration, is_dated=bool(zero), is_clock=is_clock)
+    if not zero and given is None and not (is_clock and clock.follows(extent, axis)):
+        return clock.Placement(axis.start - axis.zero)  # its numbers count from the start of the trace
     if given is None and MIN_UNIX_TIME <= extent.last < axis.zero:  # a row holds from its time on, as after a survey
         return clock.guess(round(axis.start - zero, 6), key, "all rows come before the movement, so the last ones hold")
     start, guesses = clock.place(extent, axis, key, given)
-    if guesses:  # its first row belongs to the start of the trace, as its numbers would
+    if guesses and given is None:  # its first row belongs to the start of the trace, as its numbers would
         return clock.Placement(axis.start - axis.zero, guesses)
     return clock.Placement(round(start - zero, 6), guesses)
 

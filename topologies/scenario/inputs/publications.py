@@ -132,7 +132,8 @@ def _read(
     source = Source(path, (path,), options.for_table())
     if format == "events":
         rows = _read_messages(path, naming)
-        start = stored_start = options.start or 0.0
+        extent = clock.Extent(0.0, 0.0, is_dated=False, is_clock=False)
+        start = stored_start = clock.place(extent, clock.Axis(), "", options.start).start
     else:
         if format == "jsonl":
             times, rows = _read_json_lines(source, naming)

@@ -33,7 +33,8 @@ class _ChurnKeys(Section):
     )
     start: Moment = Field(
         0.0,
-        description="s: the time in the trace at which the run begins; with dates, a date or the time since the first",
+        description="s: the time in the trace at which the run begins; "
+        "with dates, a date, a time of day or the time since the first",
     )
     time_scale: Positive = Field(1.0, description="seconds of the run for each second of the trace")
     assign: Literal["name", "order"] = Field(

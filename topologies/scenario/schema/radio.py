@@ -48,8 +48,8 @@ class LinksOptions(TableOptions):
 
     start: Moment | None = Field(
         None,
-        description="s: the time in the table at which the run begins; with dates, a date or the time since the first; "
-        "by default the movement's",
+        description="s: the time in the table at which the run begins; "
+        "with dates, a date, a time of day or the time since the first; by default the movement's",
     )
 
 

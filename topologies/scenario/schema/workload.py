@@ -204,7 +204,8 @@ class LogOptions(TableOptions):
 
     start: Moment | None = Field(
         None,
-        description="s: the time in the log at which the run begins; with dates, a date or the time since the first; "
+        description="s: the time in the log at which the run begins; "
+        "with dates, a date, a time of day or the time since the first; "
         "by default 0, but with dates the start of a trace that has dates, or else the first row",
     )
 

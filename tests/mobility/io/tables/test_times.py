@@ -107,6 +107,52 @@ def test_a_host_that_first_appears_after_midnight_is_on_the_next_day(tmp_path):
     assert times_by_host(read(tmp_path, text)) == {"a": [0, 20], "b": [15]}
 
 
+@pytest.mark.parametrize(
+    ("rows", "late"),
+    [
+        ("a,23:59:00 b,00:01:00", 120),
+        ("b,00:01:00 a,23:59:00 a,00:02:00", 120),
+        ("b,06:00:00 a,12:00:00 a,23:00:00 a,08:00:00", 18 * 3600),
+    ],
+)
+def test_a_host_may_begin_after_midnight_also_in_a_file_of_its_own(tmp_path, rows, late):
+    (folder := tmp_path / "hosts").mkdir()
+    for host in "ab":
+        (folder / f"{host}.csv").write_text(track([row[2:] for row in rows.split() if row[0] == host]))
+    (file := tmp_path / "all.csv").write_text("node,time,x,y\n" + "".join(f"{row},0,0\n" for row in rows.split()))
+    for path in (file, folder):
+        assert "guessed-reading" in codes(mobility.read(path))
+        for day_start in (None, 11):
+            times = times_by_host(mobility.read(path, day_start=day_start))
+            assert (times["a"][0], times["b"][0]) == (0, late)
+        times = times_by_host(mobility.read(path, day_start=0))
+        assert times["a"][0] - times["b"][0] == 86400 - late
+
+
+@pytest.mark.parametrize("zone", ["UTC+0200", "utc+2", "GMT +02:00", "UTC + 2"])
+@pytest.mark.parametrize("time", ["2026-05-01 12:00:00", "20260501120000", "46143.5"])
+def test_each_notation_of_a_zone_counts_for_each_notation_of_a_date(tmp_path, zone, time):
+    unit = {"time_unit": "d"} if "." in time else {}
+    assert iso(tmp_path, read(tmp_path, track([time], f"time ({zone})"), **unit).time_offset) == "2026-05-01T10:00:00Z"
+
+
+@pytest.mark.parametrize("zone", ["+02:00", "CEST, UTC+2"])
+def test_an_offset_may_stand_alone_or_beside_a_name(tmp_path, zone):
+    movement = read(tmp_path, track(["2026-05-01 12:00:00"], f"time ({zone})"))
+    assert iso(tmp_path, movement.time_offset) == "2026-05-01T10:00:00Z"
+
+
+@pytest.mark.parametrize("zone", ["CEST", "cest", "MESZ", "Europe/Berlin", "UTC+5.5", "UTC+99"])
+def test_a_zone_without_a_plain_offset_needs_its_key(tmp_path, zone):
+    text = track(["2026-05-01 12:00:00"], f"time ({zone})")
+    assert f'found the zone "{zone}"; give its offset, such as time_zone = ' in refusal(tmp_path, text)
+    assert iso(tmp_path, read(tmp_path, text, time_zone="UTC+2").time_offset) == "2026-05-01T10:00:00Z"
+
+
+def test_a_zone_does_not_move_unix_times(tmp_path):
+    assert read(tmp_path, track(["1777629600"], "time (UTC+2)")).time_offset == 1777629600
+
+
 def test_the_blocks_of_two_hosts_are_on_the_same_day(tmp_path):
     text = "node,time,x,y\na,07:00:00,0,0\na,20:00:00,0,0\nb,07:00:10,0,0"
     assert times_by_host(read(tmp_path, text)) == {"a": [0, 13 * 3600], "b": [10]}

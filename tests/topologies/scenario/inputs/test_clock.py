@@ -1,5 +1,7 @@
 """Churn, links and logs share the movement's time axis, also when a run is repeated."""
 
+from datetime import time
+
 import pytest
 
 from roamcast import topologies
@@ -8,6 +10,7 @@ from roamcast.topologies.scenario.errors import ScenarioError
 from tests.support.inputs.scenarios import codes
 
 DATES = ("2026-03-04T09:00:00Z", "2026-03-04T09:10:00Z")
+NIGHT = ("2026-03-04T23:58:00Z", "2026-03-05T00:08:00Z")
 CLOCKS = ("09:00:00", "09:10:00")
 
 
@@ -39,6 +42,10 @@ def moments(scenario):
         (DATES, "09:04:00", "09:06:00"),
         (CLOCKS, "09:04:00", "09:06:00"),
         (("2026-03-04T23:58:00Z", "2026-03-05T00:08:00Z"), "2026-03-05 00:02:00", "2026-03-05 00:04:00"),
+        (NIGHT, "00:02:00", "00:04:00"),
+        (("23:58:00", "00:08:00"), "00:02:00", "00:04:00"),
+        (("2026-03-04T00:10:00Z", "2026-03-04T00:20:00Z"), "00:14:00", "00:16:00"),
+        (DATES, "00:04:00", "00:06:00"),
         ((10000.5, 10600.5), 10240.5, 10360.5),
         (DATES, 240, 360),
     ],
@@ -64,6 +71,9 @@ def test_all_tables_follow_the_times_of_the_movement(load, tmp_path, walk, first
         ("node,down (UTC+1),up (UTC+1)\nben,10:04:00,10:06:00", {}),
         ("node,down,up\nben,2026-03-04 10:04:00,2026-03-04 10:06:00", {"churn.start": "2026-03-04 10:00:00"}),
         ("node,down,up\nben,10:04:00,10:06:00", {"churn.start": "2026-03-04 10:00:00"}),
+        ("node,down,up\nben,10:04:00,10:06:00", {"churn.start": time(10)}),
+        ("node,down,up\nben,2026-03-05 00:02:00,2026-03-05 00:04:00", {"churn.start": "23:58:00"}),
+        ("node,down (CET),up (CET)\nben,10:04:00,10:06:00", {"churn.time_zone": "UTC+1"}),
     ],
 )
 def test_an_outage_keeps_its_time_and_its_meaning(load, churn, overrides):
@@ -84,6 +94,42 @@ def test_an_outage_keeps_its_time_and_its_meaning(load, churn, overrides):
 def test_a_table_in_local_time_is_not_moved_into_the_run(load, day, name, text, key):
     with pytest.raises(ScenarioError, match=f"10:04:00 .* but a movement from 2026-03-04 09:00:00 .* zone .* {key}"):
         load(DATES, **{name: text.format(day)})
+
+
+@pytest.mark.parametrize("walk", [NIGHT, ("23:58:00", "00:08:00")])
+@pytest.mark.parametrize("step", [1, -1])
+def test_a_host_may_have_rows_only_after_midnight(load, tmp_path, walk, step):
+    scenario = load(
+        walk,
+        churn="\n".join(["node,down,up", *["ann,23:59:00,23:59:30", "ben,00:01:00,00:02:00"][::step]]),
+        log="\n".join(["time,host,a", *["23:59:00,ann,1", "00:01:00,ben,2"][::step]]),
+        links="\n".join(["time,src,dst,pdr", *["23:59:00,ann,ben,0", "00:01:00,ben,ann,1"][::step]]),
+    )
+    assert moments(scenario) == ({0: [(60, 90)], 1: [(180, 240)]}, [60, 180], [60, 180])
+    assert moments(topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")) == moments(scenario)
+
+
+def test_beside_a_long_day_the_morning_does_not_follow_the_evening(load, tmp_path):
+    scenario = load(("05:00:00", "23:30:00"), churn="node,down,up\nann,23:00:00,23:10:00\nben,05:01:00,05:02:00")
+    assert (scenario.downtime(), "guessed-reading" in codes(scenario)) == ({1: [(60, 120)]}, False)
+    assert topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml").downtime() == {1: [(60, 120)]}
+
+
+@pytest.mark.parametrize("start", [time(9), "9:00:00", "09:00"])
+def test_each_table_may_start_at_a_time_of_day(load, tmp_path, start):
+    scenario = load(
+        (0, 600),
+        dict.fromkeys(["churn.start", "workload.log_options.start", "radio.links_options.start"], start),
+        churn="node,down,up\nben,09:00:00,09:06:00",
+        log="time,host,a\n2026-03-04 09:04:00,ann,1",
+        links="time,src,dst,pdr\n09:05:00,ann,ben,0",
+    )
+    assert (moments(scenario), "guessed-reading" in codes(scenario)) == (({1: [(0, 360)]}, [240], [300]), False)
+    assert moments(topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")) == moments(scenario)
+
+
+def test_seconds_since_midnight_are_not_taken_for_a_start_in_silence(load):
+    assert "guessed-reading" in codes(load((), {"churn.start": 36000}, churn="node,down,up\nben,10:00:30,10:00:50"))
 
 
 def test_a_table_that_shares_no_clock_with_a_trace_begins_with_a_warning(load):
