@@ -25,7 +25,7 @@ HOST_LISTS = ("hosts", "link", "roam", "pairs")  # keys that name several hosts
 HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
 MAX_LISTED = 32  # known words in one line
 # The prefixes of field descriptions.
-UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "degrees", "Hz", "J", "m", "m/s", "rad", "s", "W")
+UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "degrees", "h", "Hz", "J", "m", "m/s", "rad", "s", "W")
 MAX_KEY_LENGTH = 64  # characters of one part of a key that are shown
 _TYPE_HINTS = {
     "float_type": "expected a number",
