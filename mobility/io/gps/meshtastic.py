@@ -38,9 +38,10 @@ def _read(source: Source) -> Movement:
     samples = Samples(source)
     for end, hosts in (("tx", _senders(table)), ("rx", [RECEIVER] * len(seconds))):
         points = np.column_stack([table.numbers(table.columns[f"{end}_{axis}"]) for axis in ("lon", "lat")])
-        for line, host, time, point in zip(table.lines, hosts, seconds, points):
+        lacks_fix = np.isnan(points).any(axis=1) | ~points.any(axis=1)
+        for line, host, time, point, is_skipped in zip(table.lines, hosts, seconds, points.tolist(), lacks_fix):
             samples.declare(line, host)
-            if np.isnan(point).any() or not point.any():
+            if is_skipped:
                 source.count(NO_FIX)
             else:
                 samples.add(line, host, time, *point)
