@@ -115,9 +115,11 @@ def test_one_seed_gives_the_same_bytes_twice_in_one_environment(tmp_path, world)
 def test_a_run_needs_no_root():
     """The guest is the same for all worlds, and mininet asks the most of it."""
     world = "hwsim" if installation.missing() else "mininet"
-    with tempfile.TemporaryDirectory(suffix=" ä, b:c") as name:
-        folder = Path(name)
-        recorded(folder, world, **ordinary_user(folder))
+    with tempfile.TemporaryDirectory(suffix=" ä, b") as home:  # the cache is on search paths, which cannot hold a colon
+        folder = Path(home, "b:c")
+        folder.mkdir()
+        folder.chmod(0o777)
+        recorded(folder, world, **ordinary_user(Path(home)))
         assert manifest(folder)["fidelity"]["valid"]
         assert (folder / "run/nodes/0.jsonl").stat().st_uid != 0
 
