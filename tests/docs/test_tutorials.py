@@ -35,7 +35,7 @@ def test_a_study_of_repairs_gives_figures_a_table_and_diagrams(tmp_path):
     assert (tmp_path / "studies/repair/figure-repairs-reconciliation_bytes-cdf.pdf").is_file()
     hosts = [set(diagram.splitlines()[2].split()[1:]) for diagram in (strawman, informed)]
     assert hosts == [set("abcdef"), set("cdef")]
-    assert re.search(r"(?s)ALIVE.*WANT.* SUB.*STOP.*UNSUB.*HANDED.*HAND_OUT", handoff)
+    assert re.search(r"(?s)SOLICIT.*ALIVE.*AVAILABLE.*WANT.* SUB.*STOP.*HANDED.*HAND_OUT", handoff)
 
 
 def test_a_trace_becomes_a_figure(tmp_path):
