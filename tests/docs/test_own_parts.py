@@ -67,12 +67,14 @@ def test_the_examples_act_before_links_break():
 @pytest.mark.real_time
 @needs_netns
 def test_the_examples_run_in_netns(tmp_path):
-    # Host 2 starts below host 0. It drives out of that one's range, while host 1 stays in range of both.
+    # Host 2 starts below host 0, because it cannot hear host 1 yet. It then drives out of host 0's range, while
+    # host 1 stays in range of both.
     (tmp_path / "drive.movements").write_text("0 0 0\n0 100 50\n0 100 0 6 100 0 16 220 0\n0 0 60\n")
     (tmp_path / "drive.toml").write_text(
         "run = { duration = 18, deadline = 1 }\n"
         'mobility.trace = "drive.movements"\n'
         "radio.range = 180\n"
+        'faults = [{ at = 0, action = "cut", link = [1, 2] }, { at = 5, action = "restore", link = [1, 2] }]\n'
         "workload = { kinds = 1, subscriptions = 1, publish_interval = 0.5, roam = [3] }\n"
     )
     settings = [f"--set=node.{key}={name}" for key, name in CHOSEN.items()]
