@@ -67,13 +67,15 @@ def observe(
         return None
     interval = beacon_interval(config)
     recorded = {history.node for history in histories}
+    given_up = _unanswered_links(histories)
     heard: Links = defaultdict(list)
     for history in histories:
         end_margin = 0.0 if history.node in clients else MARGIN * interval
         for sender, first, last in _receptions(history, config):
             if sender <= MAX_NODE_ID and sender != history.node and sender not in clients:
                 up = max(first - MARGIN * interval, 0.0)
-                down = min(last + end_margin, duration)
+                noticed = [t for t in given_up[frozenset((sender, history.node))] if t >= last]
+                down = min(last + end_margin, duration, *noticed)
                 heard[sender, history.node].append((round(up, 6), round(down, 6)))
     unrecorded = sorted({sender for sender, _ in heard} - recorded)
     heard |= {(receiver, sender): spans for (sender, receiver), spans in heard.items() if sender in unrecorded}
@@ -89,6 +91,16 @@ def observe(
             steps = _steps(union(heard[link] + both), ratios.get(link, []))
             rows += [(t, *link, ratio, math.nan) for t, ratio in steps if t < duration]
     return Contacts(LinkTable(rows), unrecorded) if rows else None
+
+
+def _unanswered_links(histories: Sequence[History]) -> defaultdict[frozenset[NodeId], list[float]]:
+    """Return the times at which either of two nodes closed their tree link, because the other had stopped answering."""
+    times = defaultdict(list)
+    for history in histories:
+        for record in history.records("link_lost"):
+            if record["reason"] == "unanswered":
+                times[frozenset((history.node, record["neighbor"]))].append(record["t"])
+    return times
 
 
 def _unsynced_receptions(

@@ -10,7 +10,7 @@ from roamcast.node.types import NodeId
 type Interval = tuple[float, float]
 _KINDS = frozenset(
     """contact_up contact_down neighbor_up neighbor_down subscribed unsubscribed published position device_attached
-    beacons_heard retained session_opened node_stopped""".split()
+    beacons_heard link_lost retained session_opened node_stopped""".split()
 )
 
 

@@ -19,24 +19,39 @@ def walk_and_truth(folder, settings: dict):
     walk = analyse_run(collect([logs], folder / "walk", scenario=scenario).path)
     truth = analyse_run(runner.run(scenario, folder / "truth"))
     assert len(truth.disruptions) >= 5
-    assert walk.disruptions[RECORDED].equals(truth.disruptions[RECORDED])
+    assert in_order(walk)[RECORDED].equals(in_order(truth)[RECORDED])
     assert_close(walk, truth, ["noticed", "joined", "reconciled"], 0.001)
     return walk, truth
 
 
+def in_order(run):
+    """Return the disruptions as they were noticed. `broke` is an estimate, so close ones can change places by it."""
+    return run.disruptions.sort_values("noticed", na_position="first", ignore_index=True)
+
+
 def assert_close(walk, truth, columns: list[str], seconds: float) -> None:
-    expected = pytest.approx(truth.disruptions[columns].to_numpy(), abs=seconds, nan_ok=True)
-    assert walk.disruptions[columns].to_numpy() == expected
+    expected = pytest.approx(in_order(truth)[columns].to_numpy(), abs=seconds, nan_ok=True)
+    assert in_order(walk)[columns].to_numpy() == expected
 
 
 @pytest.mark.extended
 def test_observed_contacts_date_a_break_to_one_beacon_interval(tmp_path):
     walk, truth = walk_and_truth(tmp_path, {})
     assert_close(walk, truth, ["broke", "no_path_seconds"], 0.5)
+    assert in_order(walk)["cause"].equals(in_order(truth)["cause"])
 
 
 @pytest.mark.extended
-def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path):
+def test_a_roaming_clients_contacts_date_its_moves(tmp_path):
+    walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
+    assert walk.numbers["roam_moves"] == truth.numbers["roam_moves"]
+    assert 0.3 < truth.numbers["roam_away"] <= walk.numbers["roam_away"] < truth.numbers["roam_away"] + 0.5
+    assert "closed" not in set(walk.disruptions["cause"])
+
+
+@pytest.mark.extended
+def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path, monkeypatch):
+    monkeypatch.setattr(walks, "_FieldDevice", walks.Device)  # like a `RoamingClient`, which records no contacts
     walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
     assert truth.numbers["roam_away"] > 0.3
     assert walk.numbers["roam_moves"] == truth.numbers["roam_moves"]

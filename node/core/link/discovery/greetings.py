@@ -32,17 +32,20 @@ class Greetings:
         """Return the seconds until the first beacon, given `hello_interval`."""
         return self._env.random.uniform(0.0, FIRST_DELAY * interval)
 
+    def is_starting(self, sequence: int) -> bool:
+        return sequence <= STARTING_BEACONS
+
     def is_greeting(self, own_sequence: int, their_sequence: int) -> bool:
         """Return whether a beacon comes from a starting node to an established one, or the reverse."""
-        return (own_sequence <= STARTING_BEACONS) != (their_sequence <= STARTING_BEACONS)
+        return self.is_starting(own_sequence) != self.is_starting(their_sequence)
 
     def early_beacons(self, own_sequence: int, neighbors: int) -> int:
         """Note a greeting from a new node, and return how many early beacons to send."""
-        if own_sequence <= STARTING_BEACONS:
+        if self.is_starting(own_sequence):
             self._was_greeted = True
             return 2  # the second makes up for a collision with a late answer
         is_chosen = neighbors <= ANSWERS or self._env.random.random() < ANSWERS / neighbors
         return int(is_chosen and self._answers.try_consume(1, self._env.now()))
 
     def has_just_arrived(self, own_sequence: int) -> bool:
-        return self._was_greeted and own_sequence <= STARTING_BEACONS
+        return self._was_greeted and self.is_starting(own_sequence)

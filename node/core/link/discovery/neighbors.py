@@ -431,7 +431,7 @@ class Neighbors(Neighborhood):
         if self._drop_if_device(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
         entry.decoder.reset(hello)
-        if not entry.two_way and not entry.is_greeted:
+        if not entry.two_way:
             self._check_greeting(entry, hello)
         self._on_beacon(entry, hello.sequence, clamp_interval(hello.interval, self._interval), hello.heard)
 
@@ -439,6 +439,10 @@ class Neighbors(Neighborhood):
         greetings = self._greetings
         if greetings is None or not greetings.is_greeting(self._sequence, hello.sequence):
             return
+        if entry.is_greeted:
+            if greetings.is_starting(self._sequence) or self._lists_us(entry, hello.heard):
+                return
+            self._encoder.full_requested = True  # our answer was lost
         entry.is_greeted = True
         wanted = greetings.early_beacons(self._sequence, len(self.two_way))
         if wanted and not self._early_beacons:
