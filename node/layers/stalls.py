@@ -80,7 +80,6 @@ class _Flow:
     def __init__(self, link: LinkId, peer: NodeId, now: float) -> None:
         self.link = link
         self.peer = peer
-        self.is_open = True
         self.sent = _Gaps()
         self.received = _Gaps()
         self.asked_at = -math.inf  # for a prompt ACK
@@ -127,8 +126,7 @@ class StallDetection(Layer):
         self._monitor.sample_pause(now - due_at, now)
 
     def channel_closed(self, link: LinkId) -> None:
-        if (flow := self._flows.pop(link, None)) is not None:
-            flow.is_open = False
+        self._flows.pop(link, None)
 
     def _flow_of(self, link: LinkId) -> _Flow:
         flow = self._flows.get(link)
@@ -194,7 +192,7 @@ class StallDetection(Layer):
             self._stall(flow)
 
     def _stall(self, flow: _Flow) -> None:
-        if not flow.is_open or not flow.stalls.try_consume(1, self._env.now()):
+        if flow.link not in self._flows or not flow.stalls.try_consume(1, self._env.now()):
             return
         if not self._is_seeker(flow.link):  # first, because the radio's retries of a probe would hold it up
             self._node.broadcast(wire.Stalled(self._local, flow.peer, flow.link.link_token, self._has_device(flow)))

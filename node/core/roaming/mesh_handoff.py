@@ -24,6 +24,8 @@ from roamcast.node.types import NodeId, Peer, Route
 from roamcast.node.util.containers import BoundedDict
 
 HEAD_START = 0.25  # of `handoff_wait`
+IDLE_HEAD_START = 0.05  # likewise below IDLE_LOAD, where no event waits in a queue
+IDLE_LOAD = 0.1  # share of the time that this broker and its neighbors take
 MESH_BATCH_BYTES = 640  # Bytes of the events in one HANDED, which then needs no fragments. Each STOP repeats one batch.
 JITTER = 0.01  # s before a rebroadcast, at most
 
@@ -70,9 +72,12 @@ class MeshHandoffs(Handoffs):
         if not self._broadcasts():
             super()._flood(message, previous_hop, is_nearby)
         elif not is_nearby or self._is_on_the_way(message):
-            head_start = HEAD_START * self._config.handoff_wait
-            delay = head_start if previous_hop is None else JITTER * self._env.random.random()
+            delay = self._head_start() if previous_hop is None else JITTER * self._env.random.random()
             self._env.call_later(delay, lambda: self._endpoint.broadcast(wire.StopFlood(message, is_nearby)))
+
+    def _head_start(self) -> float:
+        is_idle = self._budget.load.neighborhood().total() < IDLE_LOAD
+        return (IDLE_HEAD_START if is_idle else HEAD_START) * self._config.handoff_wait
 
     def _is_on_the_way(self, message: wire.Stop) -> bool:
         """Return whether this is the new broker, or a neighbor that may be needed to reach a previous broker."""

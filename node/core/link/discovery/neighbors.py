@@ -68,6 +68,8 @@ UNHEARD_BEACONS: Final = 8
 # Being unheard is reported only after this many seconds without any two-way neighbor, so that a start or a passing host
 # causes no report.
 UNHEARD_TIME: Final = 16.0
+# A stall is urgent only on a link that needs at most this many probes. A new or lossy one gets the ordinary timeouts.
+MAX_URGENT_PROBES: Final = 3
 # A HELLO lists at most this many nodes, as its schema allows. Further ones take turns.
 MAX_HEARD = 64
 # A HELLO has at most this many digests, as its schema allows.
@@ -302,10 +304,11 @@ class Neighbors(Neighborhood):
             self._suspect(entry)
 
     def stalled(self, node: NodeId) -> None:
-        """Note that events have stopped flowing to or from a neighbor. That is like a missed beacon, but urgent."""
+        """Note that events to or from a neighbor have stopped. That is like a missed beacon, and may be urgent."""
         if node in self.two_way:
             entry = self._table[node]
-            entry.stalled_silence = entry.heard_at
+            if entry.beacons.bit_length() == BEACON_HISTORY and entry.probes <= MAX_URGENT_PROBES:
+                entry.stalled_silence = entry.heard_at
             self.unanswered(node, self._env.now())
 
     def has_stalled(self, node: NodeId) -> bool:

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.core.link.channel_load import Load
 from roamcast.node.core.roaming.mesh_handoff import MeshHandoffs
 from roamcast.node.types import Peer
 from tests.node.support.roaming_peers import BROKER, DEVICE, TOKEN, LoneSessions, event
@@ -22,9 +23,10 @@ class MeshBroker(LoneSessions):
     def __init__(self, mode="flood", **config):
         super().__init__(**config)
         self.mode = lambda: mode
+        self.fresh = 0.3  # share of the time
         self.routed, self.turns, self.charges = [], [], []
         router = SimpleNamespace(send=lambda hop, message: self.routed.append((hop, message)))
-        load = SimpleNamespace(count_unicast=lambda size: AIRTIME)
+        load = SimpleNamespace(count_unicast=lambda size: AIRTIME, neighborhood=lambda: Load(self.fresh, 0.0))
         budget = SimpleNamespace(request=self.turns.append, charge=self.charges.append, load=load)
         self.handoffs = MeshHandoffs(self, self, self, self, self.sessions, self, router, budget)
         self.sessions.handoffs = self.handoffs
@@ -37,11 +39,14 @@ def stop_for(sought, route):
     return wire.Stop(DEVICE, 1, 1, 1, TOKEN, ((sought, 77, 0),), route, ())
 
 
-def test_the_new_broker_gives_its_subscriptions_a_head_start_and_searches_nearby_first():
+@pytest.mark.parametrize(("load", "head_start"), [(0.3, 1.0), (0.05, 0.2)])
+def test_the_new_broker_gives_its_subscriptions_a_head_start_and_searches_nearby_first(load, head_start):
     broker = MeshBroker(handoff_wait=4.0)
+    broker.fresh = load
     broker.attach([(5, 77, 0)])
     broker.run(3.5)
-    assert [(time, flood.is_nearby) for time, flood in broker.broadcasts] == [(1.0, True), (3.0, False)]
+    floods = [(time, flood.is_nearby) for time, flood in broker.broadcasts]
+    assert floods == [(head_start, True), (2 + head_start, False)]
 
 
 @pytest.mark.parametrize(
