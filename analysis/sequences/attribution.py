@@ -27,14 +27,14 @@ _UPDATE_KINDS = {
 }
 _ROUTING_UPDATES = _UPDATE_KINDS.keys() - {"WANT"}
 _BACKFILL = {"BACKFILL_OFFER", "EVENT_REQUEST", "LATE", "recovery"}
-_LINK_TESTS = {"PROBE", "LEAVE", "RESET"}
+_LINK_TESTS = {"STALLED", "PROBE", "LEAVE", "RESET"}
 _REQUESTS = {"RREQ", "JOIN", "ACTIVATE", "ADOPT_REQUEST"}
 _REPLIES = {"RREP", "GRANT", "REFUSE", "ADOPT_REPLY"}
 _RECONCILIATION = {
     *("REPLACED", "FLUSH", "INFORMED_ACTIVATE"),
     *("RESERVE", "RESERVED", "REC_ACK", "BROKEN", "PATH_REFUSED"),
 }
-_DEPARTURE = {"ALIVE", "MOVE_ON", "MOVE_OUT", "MOVED_OUT", "RESET"}
+_DEPARTURE = {"STALLED", "ALIVE", "MOVE_ON", "MOVE_OUT", "MOVED_OUT", "RESET"}
 _SOLICITATION = {"SOLICIT", "AVAILABLE"}
 _ATTACHMENT = {"ATTACH", "ATTACHED", "WANT", "DENIED", "MOVE_IN", "READY", "SETTLED"}
 _TRANSFER = {"STOP", "HANDED", "FETCH"}
@@ -147,7 +147,10 @@ class _Handoff:
         if message.type in _SOLICITATION:  # of the client, and of the broker that it then chose
             is_during = handoff.start - CLOCK_TOLERANCE <= message.t <= handoff.end
             return is_during and message.sender in (handoff.new_link or ())
-        ends = {message.sender, *(message.recipients or ())}
+        if message.type == "STALLED":  # a broadcast, which other hosts repeat
+            ends = {message.fields["origin"], message.fields["node"]}
+        else:
+            ends = {message.sender, *(message.recipients or ())}
         if handoff.host not in ends:
             return False
         if message.type in _DEPARTURE:

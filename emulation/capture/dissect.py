@@ -157,6 +157,16 @@ def _array_head(size: int) -> bytes:
 class Message(Packet):
     """Base class of the generated message classes."""
 
+    omissible: tuple[str, ...] = ()  # the names of the last fields, which are left out while they are empty
+
+    def post_build(self, pkt: bytes, pay: bytes) -> bytes:
+        for name in reversed(self.omissible):
+            if self.getfieldval(name):
+                break
+            shorter_head = bytes([pkt[0] - 1])
+            pkt = shorter_head + pkt[1:].removesuffix(cbor2.dumps(b""))
+        return pkt + pay
+
     def extract_padding(self, s: bytes) -> tuple[bytes, bytes]:
         return b"", s  # the rest is the next message, not a payload
 
@@ -182,6 +192,7 @@ def _message_class(table: schema.MessageSchema, classes: _Classes) -> type[Messa
             "__doc__": table.doc,
             "__module__": __name__,
             "fields_desc": [_Head(table.code, head), *fields],
+            "omissible": tuple(_field_name(field.name) for field in table.fields if field.omissible),
         },
     )
     classes[head] = cls

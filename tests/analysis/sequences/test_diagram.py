@@ -18,7 +18,15 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.sim.world import EPOCH
 from roamcast.node import wire
 from tests.analysis.support import diagrams
-from tests.analysis.support.simulated import BREAK, client_return, crashes_at_once, handoff, link_break, split_and_merge
+from tests.analysis.support.simulated import (
+    BREAK,
+    SLOW,
+    client_return,
+    crashes_at_once,
+    handoff,
+    link_break,
+    split_and_merge,
+)
 
 HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
 ROUTINE = {"HELLO", "BEAT", "NEWS", "MISSED", "LOAD", "MODE", "LEADER", "SETTINGS", "ACK", "RELAY_ACK", "ADDRESSED"}
@@ -93,9 +101,11 @@ def notes(diagram: Diagram) -> list[tuple[int, str]]:
 def test_a_repair_has_the_messages_of_the_capture(tmp_path, node, characteristic):
     path = link_break(tmp_path, node)
     [diagram] = diagrams_of(path)
-    expected = sorted(sent for sent, _ in captured(path) if sent.type != "EVENT")
+    control = [sent for sent, _ in captured(path) if sent.type != "EVENT"]
+    sound_link_tests = [sent for sent in control if sent.type == "PROBE" and sent.received]
+    expected = sorted(sent for sent in control if sent not in sound_link_tests)
     assert drawn(diagram) == expected
-    assert {"PROBE", "RREP", "JOIN", "ACTIVATE", "LATE", characteristic} <= {sent.type for sent in expected}
+    assert {"STALLED", "PROBE", "RREP", "JOIN", "ACTIVATE", "LATE", characteristic} <= {sent.type for sent in expected}
 
 
 def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
@@ -111,14 +121,15 @@ def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
 
     expected = sorted(sent for sent, message in messages if is_part(sent, message))
     assert drawn(diagram) == expected
-    assert {"ALIVE", "ATTACH", "SUB", "STOP", "UNSUB", "HANDED", "HAND_OUT"} <= {sent.type for sent in expected}
+    types = {sent.type for sent in expected}
+    assert {"STALLED", "ALIVE", "ATTACH", "SUB", "STOP", "UNSUB", "HANDED", "HAND_OUT"} <= types
     assert diagram.hosts == [0, 1, 2, 3]
     assert len(pairs(path, diagram)) == sum(sent.type == "HAND_OUT" for sent in expected)
 
 
 @pytest.mark.extended
 def test_a_buffer_that_is_handed_over_in_fragments_is_one_message_on_each_hop(tmp_path):
-    path = handoff(tmp_path, payload=900)
+    path = handoff(tmp_path, SLOW, payload=900)  # so that the buffer outgrows a datagram
     [diagram] = diagrams_of(path)
     assert "HANDED" not in {sent.type for sent, _ in captured(path)}
     handed = [message for message in diagram.messages if message.type == "HANDED"]

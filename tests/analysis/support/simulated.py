@@ -8,6 +8,7 @@ from roamcast.emulation import runner
 
 CHAIN = [[0, 0], [100, 0], [200, 0]]
 BREAK = 8.0  # s; the link breaks in `link_break` and `handoff`
+SLOW = {"stall_detection": False, "greetings": False}  # Only beacons tell who is in range.
 _RUN = {"duration": 13, "warm_up": 7, "grace": 1, "deadline": 2}
 _PUBLISH = {"at": 6.1, "every": 0.25, "spread": 0}
 
@@ -67,7 +68,8 @@ def crashes(folder: Path) -> Path:
     changes = [(8, "crash", 2), (11, "start", 2), (12, "crash", 3), (14, "start", 3), (17, "crash", 2)]
     faults = [{"at": at, "action": action, "host": host} for at, action, host in changes]
     positions = [[0, 0], [50, 0], [0, 50], [50, 50]]
-    return simulate(folder, {}, positions, run=_RUN | {"duration": 20}, faults=faults, workload=workload)
+    node = {"greetings": False}  # With them, host 2 returns as a child of 3, whose crash then cuts it off.
+    return simulate(folder, node, positions, run=_RUN | {"duration": 20}, faults=faults, workload=workload)
 
 
 def crashes_at_once(folder: Path) -> Path:
