@@ -102,8 +102,8 @@ def test_phases_are_stacked_in_their_order(results):
     [axes] = results.plot(phases="handoffs:median").axes
     bars = [bar for bar in axes.patches if bar.get_center()[1] == pytest.approx(1)]
     assert [label.get_text() for label in axes.get_yticklabels()] == ["strawman", "informed"]
-    assert axes.get_xlabel() == "median phases of handoffs (s)"
-    assert [bar.get_x() + bar.get_width() for bar in bars] == pytest.approx(list(np.cumsum(expected)))
+    assert axes.get_xlabel() == "median phases of handoffs (ms)"
+    assert [bar.get_x() + bar.get_width() for bar in bars] == pytest.approx(list(1000 * np.cumsum(expected)))
 
 
 def test_meters_agree_with_the_positions(results):

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.extended
 CHAIN = [[0, 0], [100, 0], [200, 0]]
 DETOUR = [[0, 0], [50, 50], [100, 0]]
 DETERMINISTIC = {"strategy": "semi_probabilistic", "link_fraction": 0}
+STRUCTURELESS = {"strategy": "structureless", "greetings": False}
 
 
 def analysed(folder, positions, node, **tables):
@@ -30,7 +31,7 @@ def analysed(folder, positions, node, **tables):
         (CHAIN, DETERMINISTIC | {"horizon": 1}, {}, "not_forwarded", {(0, 1)}),
         (DETOUR, DETERMINISTIC | {"horizon": 0}, {}, "not_forwarded", {(0, 2)}),
         (DETOUR, DETERMINISTIC, {"faults": [{"at": 5.9, "link": [0, 2], "action": "cut"}]}, "link_broke", {(0, 2)}),
-        (CHAIN, {"strategy": "structureless"}, {"radio": {"loss": 0.4}}, "radio", {(0, 1), (1, 2)}),
+        (CHAIN, STRUCTURELESS, {"radio": {"loss": 0.4}}, "radio", {(0, 1), (1, 2)}),
     ],
 )
 def test_loss_causes(tmp_path, positions, node, tables, reason, hops):

@@ -110,11 +110,13 @@ def test_a_fallen_hosts_episode_lasts_until_it_is_served_again(tmp_path):
 @pytest.mark.parametrize("strategy", ["olsr", "aodv", "adaptive", "shortest_path"])
 def test_an_interruption_is_the_silence_after_a_relays_crash(tmp_path, strategy):
     positions = [[0, 0], [90, 40], [180, 0], [45, -80], [135, -80]]
+    # These would end the silence before an event counts as held up.
+    slow = {"olsr": {"olsr_link_reports": False}, "adaptive": {"stall_detection": False}}
     scenario = {
         "run": {"duration": 42, "warm_up": 25, "deadline": 5},
         "mobility": {"model": "static", "positions": positions},
         "radio": {"range": 100},
-        "node": {"strategy": strategy} | ({"olsr_link_reports": False} if strategy == "olsr" else {}),
+        "node": {"strategy": strategy} | slow.get(strategy, {}),
         "workload": {"flows": [{"pairs": [[0, 2]], "at": 20, "every": 0.05}]},
         "faults": [{"at": 27, "host": 1, "action": "crash"}],
     }

@@ -103,6 +103,7 @@ def test_each_way_of_forwarding_has_the_times(tmp_path, forwarding):
         "publish": [{"hosts": [0], "every": 1, "event": {"n": 2}}],
     }
     node = {"forwarding": forwarding, "reconcile": "timed", "unsubscription_timer": 1.0}
+    node["stall_detection"] = False  # Otherwise the parent starts its timer long before the child notices.
     [repair] = analyse_run(link_break(tmp_path, node, workload=workload)).tables.read("repairs").to_pylist()
     assert repair["joined"] < repair["reconciled"] < repair["joined"] + 0.1
     assert repair["cleaned"] > repair["noticed"] + 0.5

@@ -9,7 +9,7 @@ from roamcast.analysis.report.disruption_tables import disruption_tables
 from roamcast.analysis.report.text import format_seconds
 from tests.analysis.support.histories import rows
 from tests.analysis.support.pages import cells, drawn
-from tests.analysis.support.simulated import crashes, detour, handoff, link_break, split_and_merge
+from tests.analysis.support.simulated import SLOW, crashes, detour, handoff, link_break, split_and_merge
 
 
 def table(page: str, figure: str) -> list[list[str]]:
@@ -67,7 +67,8 @@ def test_the_messages_are_known_only_with_captures(tmp_path):
 
 
 def test_the_section_on_roaming_has_a_handoff_that_ends_after_the_window(tmp_path):
-    result = analyse_run(handoff(tmp_path, run={"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.2]}))
+    run = {"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.2]}
+    result = analyse_run(handoff(tmp_path, SLOW, run=run))
     delayed = result.disruptions["delayed_pairs"].sum()
     page = html.render(result)
     text = page.partition('id="absences"')[2].partition("</p>")[0]

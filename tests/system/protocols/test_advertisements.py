@@ -41,7 +41,7 @@ def deliveries(path):
 
 def test_a_run_delivers_the_same_with_advertisements_as_without(tmp_path):
     (tmp_path / "log.csv").write_text(LOG)
-    scenario = runs.scenario_file(tmp_path, ON + WORKLOAD)
+    scenario = runs.scenario_file(tmp_path, ON + "greetings = false\n" + WORKLOAD)
     on, off = (runs.run(scenario, tmp_path / name, node__advertisements=name) for name in ("on", "off"))
     assert not runs.of_kind(off, "advertised")
     assert {(record["t"], record["node"], record["filter"]) for record in runs.of_kind(on, "advertised")} == {

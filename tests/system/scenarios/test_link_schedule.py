@@ -56,6 +56,7 @@ def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
     (tmp_path / "all.contacts").write_text(trace(presence, contacts))
     mobility = {"trace": str(tmp_path / "all.contacts"), "time_zero": "file"}
     tables = {"run": {"duration": END, "deadline": 1}, "mobility": mobility, "faults": faults}
+    tables["node"] = {"greetings": False}  # A host that already has tree links drains them, and so stops later.
     changes: dict[object, list[float]] = {}
 
     def listen(t, node, kind, fields):
