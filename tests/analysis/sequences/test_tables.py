@@ -19,10 +19,11 @@ from tests.support.command import ROOT
 
 HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
 UPDATES = ["SUB", "UNSUB"]
-LINK_TESTS = ["PROBE", "LEAVE", "RESET"]
+LINK_TESTS = ["STALLED", "PROBE", "LEAVE", "RESET"]
 SEARCH = [*LINK_TESTS, "RREQ", "RREP", "JOIN", "GRANT", "REFUSE", "ACTIVATE", "REPLACED"]
 BACKFILL = ["BACKFILL_OFFER", "EVENT_REQUEST", "LATE"]
 HANDOFF = [
+    "STALLED",
     "SOLICIT",
     "AVAILABLE",
     "ATTACH",
