@@ -22,12 +22,15 @@ from roamcast.analysis.spark import capture_commands, capture_jobs, capture_view
 from roamcast.analysis.spark.scheduling import RunStatus
 from roamcast.emulation import runner
 from roamcast.emulation.addresses import ipv4
+from roamcast.emulation.capture import pcap
+from roamcast.node import wire
 from tests.analysis.support import captures as build
 from tests.analysis.support.rundirs import Log
 from tests.analysis.support.simulated import link_break
 from tests.support.command import here
 
 CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
+HEADERS = 42  # bytes of Ethernet, IPv4 and UDP
 RUNS = {
     "plain": {},
     "keyed": {"node.secret": "emulated"},
@@ -66,6 +69,17 @@ def output(ingested, folder):
     return lambda run, table: pd.read_parquet(next(folder.glob(f"out/{run}*/{table}.parquet")))
 
 
+def beacons(run, sender, host):
+    """Return the counters of the sender's broadcast beacons in the host's capture, as the node's own codec reads them."""
+    frames = [frame for _, frame in pcap.read(run / f"captures/{host}.pcap") if frame.startswith(b"\xff" * 6)]
+    datagrams = [wire.decode(frame[HEADERS:], authenticated=run.name == "keyed") for frame in frames]
+    return {
+        datagram.counter
+        for datagram in datagrams
+        if datagram.sender.node == sender and any(message.name in ("HELLO", "BEAT") for message in datagram.messages)
+    }
+
+
 @pytest.mark.expensive
 @pytest.mark.parametrize("run", ["plain", "keyed", "dsss"])
 def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
@@ -78,8 +92,10 @@ def test_frames_agree_with_the_records_of_a_chain(folder, output, run):
     assert len(hearing) == 8
     assert (abs(hearing.receiver.astype(int) - hearing.sender) == 1).all()
     assert (hearing.beacons > 20).all()
-    if run != "dsss":  # at 1 Mbit/s, some beacons of hidden terminals collide
-        assert (hearing.beacons_missed == 0).all()
+    if run != "dsss":  # At 1 Mbit/s, a first or last beacon may collide, which leaves no gap.
+        for link in hearing.itertuples():
+            sent = beacons(folder / run, link.sender, link.sender)
+            assert link.beacons_missed == len(sent - beacons(folder / run, link.sender, link.receiver))
     assert output(run, "hidden")[["a", "b"]].to_numpy().tolist() == [[0, 2], [1, 3], [2, 4]]
     sent = pd.DataFrame(list(records("traffic").sent.explode().dropna())).groupby("type")[["messages", "bytes"]].sum()
     airtime = output(run, "airtime").set_index("type")
