@@ -70,7 +70,7 @@ def output(ingested, folder):
 
 
 def beacons(run, sender, host):
-    """Return the counters of the sender's broadcast beacons in the host's capture, as the node's own codec reads them."""
+    """Return the counters of the sender's broadcast beacons in the host's capture."""
     frames = [frame for _, frame in pcap.read(run / f"captures/{host}.pcap") if frame.startswith(b"\xff" * 6)]
     datagrams = [wire.decode(frame[HEADERS:], authenticated=run.name == "keyed") for frame in frames]
     return {
