@@ -178,7 +178,7 @@ def test_a_walk_with_roaming_clients_has_their_handoffs_and_replays_without_a_de
         "[workload]\nroam = [3, 4]\npublish = [{ hosts = [0], every = 0.05, event = { a = 1 } }]\n"
         'subscribe = [{ hosts = [3, 4], filter = "a = 1" }]'
     )
-    scenario = walks.scenario(tmp_path, text=text)
+    scenario = walks.scenario(tmp_path, {"node.stall_detection": False}, text)  # or no event is held up
     logs = walks.write_logs(scenario, tmp_path / "logs")
     (logs / "1.jsonl").unlink()
     path = collect([logs], tmp_path / "walk", scenario=scenario).path

@@ -200,7 +200,7 @@ def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
 
 @pytest.mark.parametrize(("direction", "cause"), [((1, 2), "beacons"), ((2, 1), "parent")])
 def test_without_rssi_loss_in_either_direction_triggers_an_exchange(direction, cause):
-    world = chain_with_spares(3, (0, 2), usual=None, tries=1, hello_losses=10)
+    world = chain_with_spares(3, (0, 2), usual=None, tries=1, hello_losses=10, greetings=False)
     for loss in np.linspace(0.1, 0.5, 60):
         world.losses[direction] = loss
         world.run(0.5)

@@ -64,6 +64,9 @@ class IdealChannels(Outputs):
     def dropped(self, reason):
         self.drops.append(reason)
 
+    def send_once(self, destination, message):
+        self.unicast(destination, message)
+
     def unicast(self, to, message):
         self.sent.append((to, message))
 

@@ -213,9 +213,12 @@ class RootedTree(Tree, ABC):
         self.start_repair(link, old_path)
 
     def _send_leave(self, link: LinkId, reason: str) -> None:
-        may_have_left = reason in ("unanswered", "suspended")  # and the MAC retries each attempt
-        tries = 1 if may_have_left else None
-        self._relay.send(link.other_end(self.local), wire.Leave(link.link_token), force=True, tries=tries)
+        peer = link.other_end(self.local)
+        leave = wire.Leave(link.link_token)
+        if reason in ("unanswered", "suspended"):  # the peer may have left, and the MAC retries each attempt
+            self._relay.send(peer, leave, force=True, tries=1)
+        else:
+            self._relay.send(peer, leave, force=True)
 
     def adopt_link(self, link: LinkId, parent: bool) -> None:
         """Add the new link of an exchange, without calling the listener."""

@@ -152,7 +152,7 @@ def test_lossy_beacons_in_any_order_lead_to_the_right_neighbors(seed, loss, dela
 
 def test_missed_update_is_requested_in_the_next_beacon():
     air = Air(loss=lambda f, to: 1.0 if (f, to) == (2, 1) and 20.0 < air.time < 22.5 else 0.0)
-    a, b = hosts(air, 1, 2)
+    a, b = hosts(air, 1, 2, greetings=False)
     air.run(21.0)
     b.beacon_digests = [(1, 7, 1, bytes(8))]
     air.run(26.0)

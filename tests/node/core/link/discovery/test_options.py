@@ -8,7 +8,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 def pair(**config):
-    world = RadioWorld(2, strategy="flood", beacon_backoff=False, **config)
+    world = RadioWorld(2, strategy="flood", beacon_backoff=False, greetings=False, **config)
     world.link(0, 1)
     return world
 

@@ -215,7 +215,7 @@ def test_under_congestion_a_member_waits_twice_as_long_for_a_beacon():
     [
         ("unanswered", {"force": True, "tries": 1}),
         ("suspended", {"force": True, "tries": 1}),
-        ("lossy", {"force": True, "tries": None}),
+        ("lossy", {"force": True}),
     ],
 )
 def test_leave_goes_only_once_to_a_neighbor_that_may_have_gone(reason, options):
