@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+import time
 from contextlib import closing, suppress
 from datetime import datetime
 from itertools import islice
@@ -74,6 +75,7 @@ def test_sub_continues_where_it_stopped(node, tmp_path):
 
     with Client(node.socket) as writer:
         writer.publish({"page": 0})
+        time.sleep(0.5)  # times cross the socket as ages, so a busy machine blurs the subscription's start
         assert sub("-W", 0.05) == []
         for page in (1, 2, 3):
             writer.publish({"page": page})
