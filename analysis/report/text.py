@@ -23,12 +23,12 @@ if TYPE_CHECKING:
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_median", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
+    *("interruptions", "interruption_median", "interruption_worst", "interruption_resolution"),
     *("heal_tables", "heal_bound", "heal_late", "heal_never"),
     *("batteries_empty", "network_lifetime"),
 }
 # These rows are added where they are not zero.
 OCCASIONAL = ("delivered_late", "broadcast_share", "repairs", "roam_moves")
-INTERRUPTION_HEADLINE = {"interruptions", "interruption_median", "interruption_worst", "interruption_resolution"}
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = (
     *("host_churn", "link_churn", "return_wait_median", "return_ratio", "latency_all_p95"),
@@ -138,8 +138,6 @@ class Summary(Mapping[str, float]):
         if self.no_subscriber_stayed_up:
             headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
         headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
-        if self.get("interruptions", 0) > 0:
-            headline = headline | INTERRUPTION_HEADLINE
         rows = [
             self._row(m)
             for m in known

@@ -115,6 +115,12 @@ def test_losses_and_delays_in_a_row_are_one_interruption_until_the_next_delivery
     assert "interruption, longest" in Summary.of_run(result).table(brief=True)
 
 
+def test_the_brief_table_says_at_which_resolution_no_interruption_was_seen(tmp_path):
+    _, result = analysed(stream({}), tmp_path)
+    rows = [row[1:3] for row in Summary.of_run(result).brief_rows() if row[0] == "Interrupted"]
+    assert rows == [("interruptions", "0"), ("resolution", "1.00 s")]
+
+
 def test_a_partition_is_no_interruption(tmp_path):
     log = stream({12: None, 13: None, 14: 2.5, 15: None}, contacts=[(0, 2, 0.0, 12.25), (0, 2, 16.0)])
     assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (16, 16.01, 0.01, 0, 1)]
