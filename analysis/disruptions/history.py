@@ -8,7 +8,7 @@ import pandas as pd
 from roamcast.analysis.disruptions import service
 from roamcast.analysis.disruptions.evidence import RecordTimes
 from roamcast.analysis.disruptions.replay import find_episodes
-from roamcast.analysis.network import modes, uptime
+from roamcast.analysis.network import modes, roaming, uptime
 
 if TYPE_CHECKING:
     from roamcast.analysis.disruptions.episodes import Episode
@@ -36,6 +36,8 @@ def run_episodes(
     tree_links = pd.concat([spans.tree_links, _links_to(outsiders.brokers, spans)])
 
     without_tree = running if run.treeless else modes.suspensions(records, running)
+    if attachments is not None:
+        attachments = roaming.while_served(attachments, records["device_admitted"])
     links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
     parents = RecordTimes(records["tree_state"].dropna(subset="parent"), "node", "parent")
     links = [_with_child(link, parents) if link.id else link for link in links]

@@ -8,8 +8,7 @@ from itertools import chain, groupby
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
-from roamcast.analysis.disruptions.evidence import RecordTimes
-from roamcast.analysis.network.intervals import Tables, iter_rows
+from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.routing import FilterSet, Hop, RoutingTables
 from roamcast.analysis.stabilization.probes import probe_sets
 from roamcast.analysis.stabilization.recovery_time import MAX_FILTERS
@@ -41,10 +40,8 @@ class Watch:
     cleaned: float = math.nan  # the routes that were stale at that time were gone
 
 
-def watch_routes(episodes: Sequence[Episode], records: Tables, off_tree: BroadcastTimes) -> dict[Gap, Watch]:
+def watch_routes(episodes: Sequence[Episode], off_tree: BroadcastTimes) -> dict[Gap, Watch]:
     """Return a watch for each gap that a tree link closed, or an attachment to a broker on the tree."""
-    admissions = RecordTimes(records["device_admitted"], "node")
-    subscriptions = RecordTimes(records["routes_changed"], "node", "client")
     watches = {}
     for episode in episodes:
         gaps = episode.gaps_by_end()[-1:] if episode.kind == "startup" else episode.gaps
@@ -52,14 +49,7 @@ def watch_routes(episodes: Sequence[Episode], records: Tables, off_tree: Broadca
             link = gap.new_link
             if link is None or link.kind == "partition" or off_tree.overlap(link.j, link.up, link.up):
                 continue
-            if link.kind == "link":
-                watches[gap] = Watch(link.j, link.up, link.down)
-                continue
-            client, broker = link.i, link.j
-            admitted = admissions.between(link.up, link.down, client)
-            if admitted:  # Its filters have arrived by then.
-                subscribed = subscriptions.between(link.up, admitted[0], broker, f"@{client}")
-                watches[gap] = Watch(broker, max(subscribed, default=link.up), link.down)
+            watches[gap] = Watch(link.j, link.up, link.down)
     return watches
 
 

@@ -1,4 +1,4 @@
-"""Service links: tree links and clients' attachments, while their ends had radio contact.
+"""Service links: tree links, and clients' attachments once they were served, while their ends had radio contact.
 
 A broker without a tree serves over each of its contacts with another broker.
 """

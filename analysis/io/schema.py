@@ -293,7 +293,7 @@ TABLES = {
             Column("noticed", "double", "s", "when the first node recorded the loss"),
             Column("bypassed", "double", "s", "when the parts that a fallen host had connected were joined again"),
             Column("restarted", "double", "s", "when that host was up again"),
-            Column("joined", "double", "s", "when all that was cut off had a link again"),
+            Column("joined", "double", "s", "when all that was cut off had a link again, or a client was served"),
             *_ROUTES,
             Column("resumed", "double", "s", "the first delivery after its last avoidable pair, or after the join"),
             Column("seconds", "double", "s", "from `broke` until [its end](../concepts/disruptions.md#the-phases)"),

@@ -104,6 +104,22 @@ def _with_ends(
                 yield record, min(next_time, end, *(stop for stop in stops[record.node] if stop >= t))
 
 
+def while_served(attachments: pd.DataFrame, admitted: pd.DataFrame) -> pd.DataFrame:
+    """Return the attachments from their `device_admitted` record on. Before it, no event passes in either direction."""
+    admissions = _admissions(attachments, admitted)
+    return attachments.loc[admissions.index].assign(up=admissions["t"].astype(float))
+
+
+def _admissions(attachments: pd.DataFrame, admitted: pd.DataFrame) -> pd.DataFrame:
+    """Return the `device_admitted` record of each attachment that has one, with that attachment's index."""
+    keys = ["device", "attach_sequence"]
+    spans = attachments[[*keys, "up", "down"]].reset_index()
+    matches = spans.merge(admitted.rename(columns={"node": "device"}), on=keys)
+    # Sequence numbers restart in each incarnation of a device, so the time must match as well.
+    matches = matches[matches["t"].between(matches["up"], matches["down"])]
+    return matches.drop_duplicates("index").set_index("index")
+
+
 def as_links(attachments: pd.DataFrame) -> pd.DataFrame:
     """Return attachments with the columns of tree links, since an event's path may begin or end with one."""
     ends = attachments[["device", "broker"]]
@@ -119,12 +135,15 @@ def moves(
 ) -> pd.DataFrame:
     """Return a row for each attachment, with the columns listed below. `arrivals` is `EventTotals.attachments`.
 
-    `detached_seconds` is the length of the disruption that it ended. `admission_delay` and `first`, the first event of
-    another host, count from `at`. All are in s, and NaN for what did not happen or is unknown.
+    `detached_seconds` is the time since its disruption began. `admission_delay` and `first`, the first event of another
+    host, count from `at`. All are in s, and NaN for what did not happen or is unknown.
     """
     arrived = pd.DataFrame(list(arrivals.values()), list(arrivals), ["first", "duplicates"], float)
     frame = attachments.join(arrived.replace(math.inf, math.nan)).rename(columns={"up": "at"})
     frame["first"] -= frame["at"]
+    admissions = _admissions(attachments, tables["device_admitted"])
+    frame["admission_delay"] = admissions["seconds"].astype(float)
+    frame["timed_out"] = admissions["timed_out"].reindex(frame.index).eq(True)
 
     device_attached = tables["device_attached"][["node", "t", "attach_sequence", "detached_seconds"]].rename(
         columns={"node": "device", "t": "at"}
@@ -135,19 +154,7 @@ def moves(
     same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
     frame["ping_pong"] = _ping_pongs(frame)
-    away = {} if disruptions is None else _seconds_away(disruptions, tables["host_association"])
-    frame["detached_seconds"] = [away.get(key, math.nan) for key in iter_rows(frame, "device", "at")]
-
-    # Turns restart in each incarnation of a device, so the time must match as well.
-    admitted = tables["device_admitted"].rename(columns={"node": "device", "seconds": "admission_delay"})
-    admitted = (
-        frame[["device", "attach_sequence", "at", "down"]]
-        .reset_index()
-        .merge(admitted, on=["device", "attach_sequence"])
-    )
-    admitted = admitted[admitted["t"].between(admitted["at"], admitted["down"])].drop_duplicates("index")
-    frame = frame.join(admitted.set_index("index")[["admission_delay", "timed_out"]])
-    frame["timed_out"] = frame["timed_out"].eq(True)
+    frame["detached_seconds"] = _seconds_away(frame, disruptions, tables["host_association"])
 
     # A broker may finish a handoff after the device has left, so a handoff counts for the latest attachment there.
     handoffs = tables["handoff"].rename(columns={"node": "broker"}).sort_values("t")
@@ -175,16 +182,22 @@ def _ping_pongs(frame: pd.DataFrame) -> pd.Series:
     return (returns & (moved["at"] - previous["at"] <= PING_PONG_TIME)).reindex(frame.index, fill_value=False)
 
 
-def _seconds_away(disruptions: pd.DataFrame, associations: pd.DataFrame) -> dict[tuple[int, float], float]:
-    """Return the length (s) of each client's disruption, by the client and the time of its next attachment.
+def _seconds_away(moves: pd.DataFrame, disruptions: pd.DataFrame | None, associations: pd.DataFrame) -> pd.Series:
+    """Return the time (s) from the start of a client's disruption to the first attachment in it, by that attachment.
 
     Only radio links or an access point's records show when a broker was lost. Without them a length would lack the
     detection, which is nearly all of it, so it is left out.
     """
+    if disruptions is None:
+        return pd.Series(dtype=float)
     absences = disruptions[disruptions["kind"] == "client"]
     has_true_start = absences["no_path_seconds"].notna() | absences["host"].isin(associations["host"])
-    rows = iter_rows(absences[has_true_start], "host", "joined", "seconds")
-    return {(host, joined): seconds for host, joined, seconds in rows}
+    absences = absences.loc[has_true_start, ["host", "broke", "seconds"]].astype({"host": "int64", "broke": float})
+    starts = moves[["device", "at"]].rename(columns={"device": "host"}).reset_index().sort_values("at")
+    following = pd.merge_asof(absences, starts, left_on="broke", right_on="at", by="host", direction="forward")
+    following["away"] = (following["at"] - following["broke"]).round(6)
+    during = following[following["away"] <= following["seconds"]]
+    return during.groupby("index")["away"].last()
 
 
 def roaming_facts(

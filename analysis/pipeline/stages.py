@@ -228,7 +228,7 @@ def _disruptions(
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, ingest, spans = network.run, network.ingest, network.intervals
     records = ingest.tables
-    watches = routes.watch_routes(network.disruptions, records, off_tree)
+    watches = routes.watch_routes(network.disruptions, off_tree)
     lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
     if not lacks_records and not network.outsiders.brokers:
         routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)

@@ -70,10 +70,10 @@ def rows(run: Path) -> pd.DataFrame:
 
 
 def recount(run: Path) -> list[tuple[int, int, float, float, float]]:
-    """Return the old and new broker of each handoff, and when its radio broke, it noticed, and it attached (s)."""
+    """Return the old and new broker of each handoff, and when its radio broke, it noticed, and it was served (s)."""
     world = [json.loads(line) for line in (run / "world.jsonl").open()]
     own = [json.loads(line) for line in (run / f"nodes/{CLIENT}.jsonl").open()]
-    moves = [record for record in own if record["kind"] in ("device_attached", "device_detached")]
+    moves = [record for record in own if record["kind"] in ("device_admitted", "device_detached")]
     handoffs = []
     for left, came in zip(moves, moves[1:]):
         if left["kind"] == "device_detached":
@@ -93,7 +93,7 @@ def check(run: Path) -> pd.DataFrame:
     assert handoffs == [pytest.approx(row, abs=1e-6) for row in recount(run)]
     assert [row[:2] for row in handoffs] == [[0, 1], [1, 2]]
     [crash] = runs.of_kind(run, "host_down")
-    attached = [record["t"] for record in runs.of_kind(run, "device_attached") if record["t"] > crash["t"]]
-    assert found.iloc[1][["broke", "joined"]].tolist() == pytest.approx([crash["t"], attached[0]], abs=1e-6)
+    served = [record["t"] for record in runs.of_kind(run, "device_admitted") if record["t"] > crash["t"]]
+    assert found.iloc[1][["broke", "joined"]].tolist() == pytest.approx([crash["t"], served[0]], abs=1e-6)
     assert json.loads((run / "summary.json").read_text())["correct"]
     return found

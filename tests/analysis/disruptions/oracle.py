@@ -56,7 +56,7 @@ def service(result) -> set[tuple]:
     clients = result.run.roaming
     held = [("link", *link) for link in rows(result, "tree_links", "i j up down")]
     detached = rows(result, "device_detached", "t node attach_sequence")
-    for t, client, broker, number in rows(result, "device_attached", "t node broker attach_sequence"):
+    for t, client, broker, number in rows(result, "device_admitted", "t node broker attach_sequence"):
         ends = [at for at, *key in detached if at >= t and key == [client, number]]
         ends += [down for host, _, down in uptime if host == client and down >= t]
         held.append(("client", client, broker, t, min(ends)))

@@ -109,12 +109,12 @@ def test_each_way_of_forwarding_has_the_times(tmp_path, forwarding):
     assert repair["cleaned"] > repair["noticed"] + 0.5
 
 
-def test_after_a_handoff_the_routes_are_right_once_they_lead_to_the_new_broker(tmp_path):
+def test_a_handoff_serves_the_client_when_the_routes_lead_to_the_new_broker(tmp_path):
     result = analyse_run(handoff(tmp_path))
     [row] = result.disruptions.query("outcome == 'handoff'").to_dict("records")
     changes = result.tables.read("routes_changed").to_pandas().query("t > @BREAK")
     added = changes[changes["added"].map(len) > 0]
-    assert row["joined"] < row["reconciled"] == added["t"].max() <= row["cleaned"] == changes["t"].max()
+    assert added["t"].max() < row["joined"] == row["reconciled"] <= row["cleaned"] == max(row["joined"], *changes["t"])
 
 
 @pytest.mark.parametrize("kept", ["no record", "thinned"])

@@ -15,20 +15,15 @@ def closed_by(kind, i, j, up):
     return Gap(0, None, None, [], closed=up, new_link=ServiceLink(kind, i, j, up, up + 10, False))
 
 
-def test_a_watch_begins_with_a_tree_link_or_with_the_last_filter_of_an_admitted_client():
+def test_a_watch_begins_with_a_tree_link_or_with_the_service_of_a_client_on_the_tree():
     startup = [closed_by("link", 0, 2, 3), closed_by("link", 0, 1, 1)]
-    clients = [closed_by("client", 5, 1, 20), closed_by("client", 5, 2, 40), closed_by("client", 6, 1, 20)]
+    clients = [closed_by("client", 5, 1, 20), closed_by("client", 5, 2, 40)]
     off_tree = [closed_by("partition", 0, 1, 50), closed_by("link", 0, 3, 50), Gap(0, None, None, [])]
     episodes = [Episode("startup", "start", 0, gaps=startup), Episode("host", "crash", 9, gaps=clients + off_tree)]
-    subscribed = [(21, 1, "@5"), (22, 1, "@5"), (23, 1, "@6"), (23, 2, "@5"), (25, 1, "@5")]
-    records = {
-        "device_admitted": frame("t node", (24, 5), (26, 5), (41, 5)),
-        "routes_changed": frame("t node client", *subscribed),
-    }
-    watches = routes.watch_routes(episodes, records, BroadcastTimes(frame("node up down", (3, 45, 60))))
+    watches = routes.watch_routes(episodes, BroadcastTimes(frame("node up down", (3, 45, 60))))
     assert {gap: (watch.broker, watch.since, watch.until) for gap, watch in watches.items()} == {
         startup[0]: (2, 3, 13),
-        clients[0]: (1, 22, 30),
+        clients[0]: (1, 20, 30),
         clients[1]: (2, 40, 50),
     }
 

@@ -128,8 +128,37 @@ def test_a_client_is_without_a_broker_from_when_it_leaves_its_access_point(tmp_p
     log.add(2, 2.0, "device_attached", broker=0, attach_sequence=1, previous_brokers=[], detached_seconds=None)
     log.add(2, 20.25, "device_detached", broker=0, attach_sequence=1, reason="silent", announced=False)
     log.add(2, 21.0, "device_attached", broker=1, attach_sequence=2, previous_brokers=[0], detached_seconds=0.75)
+    for t, broker in ((2.25, 0), (21.25, 1)):
+        log.add(2, t, "device_admitted", broker=broker, attach_sequence=broker + 1, seconds=0.25, timed_out=False)
     rows, numbers = analysed(log, tmp_path, "kind outcome peer new_peer broke noticed joined no_path_seconds")
-    assert rows == [("client", "handoff", 0, 1, 20.0, 20.25, 21.0, 0.5)]
+    assert rows == [("client", "handoff", 0, 1, 20.0, 20.25, 21.25, 0.5)]
+    assert numbers["roam_away"] == 1.0
+
+
+@pytest.mark.parametrize(("strategy", "least_wait"), [("subscription", 0.0), ("shortest_path", 0.1)])
+def test_a_clients_disruption_lasts_until_its_new_broker_serves_it(tmp_path, strategy, least_wait):
+    result = analyse_run(simulated.handoff(tmp_path, {"strategy": strategy}))
+    [handoff] = result.tables.read("handoffs").to_pylist()
+    [row] = result.disruptions.query("kind == 'client'").to_dict("records")
+    assert row["joined"] == handoff["served"] > handoff["attached"] + least_wait
+    assert row["protocol_seconds"] == row["seconds"] == pytest.approx(handoff["seconds"])
+    assert result.numbers["roam_away"] == pytest.approx(handoff["attached"] - row["broke"])
+
+
+def test_a_broker_that_never_serves_the_client_does_not_end_its_disruption(tmp_path):
+    log = network(4, *((i, j, 0.0) for i in range(4) for j in range(i + 1, 4)))
+    log.scenario["workload"] = {"roam": [3]}
+    log.link(0, 1, 1.0)
+    log.link(0, 2, 1.0)
+    for broker, attached, served, left in ((0, 2.0, 2.5, 20.0), (1, 21.0, None, 22.0), (2, 24.0, 24.5, None)):
+        ids = {"broker": broker, "attach_sequence": broker + 1}
+        log.add(3, attached, "device_attached", previous_brokers=[], detached_seconds=1.0, **ids)
+        if served:
+            log.add(3, served, "device_admitted", seconds=0.5, timed_out=False, **ids)
+        if left:
+            log.add(3, left, "device_detached", reason="silent", announced=False, **ids)
+    rows, numbers = analysed(log, tmp_path, "peer new_peer broke joined protocol_seconds")
+    assert rows == [(0, 2, 20.0, 24.5, 4.5)]
     assert numbers["roam_away"] == 1.0
 
 

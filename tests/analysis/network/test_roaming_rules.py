@@ -59,7 +59,10 @@ def test_a_session_outlasts_its_client_but_not_its_broker():
 def test_each_move_has_the_values_of_its_own_attachment():
     walk = Trajectory([0, 20, 60], [(0, 0), (20, 0), (180, 0)])
     disruptions = frame(
-        "kind host joined seconds no_path_seconds", ("client", 3, 12.0, 3.0, 0.0), ("client", 3, 22.0, 1.0, NAN)
+        "kind host broke seconds no_path_seconds",
+        ("client", 3, 9.0, 3.5, 0.0),
+        ("client", 3, 15.0, 1.0, 1.0),  # The contact came back.
+        ("client", 3, 21.0, 19.0, NAN),
     )
     arrivals = {1: (12.75, 2), 2: (math.inf, 0), 3: (55.0, 0)}
     attachments = roaming.attachments(TABLES, UPTIME, 90.0)

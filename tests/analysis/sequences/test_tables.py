@@ -129,7 +129,8 @@ def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
     )
     assert row["served"] - row["attached"] == pytest.approx(result.numbers["roam_let_in"])
     [disruption] = table(result, "disruptions").query("id == @row['disruption']").to_dict("records")
-    assert result.numbers["roam_away"] == disruption["seconds"] == pytest.approx(row["attached"] - BREAK)
+    assert result.numbers["roam_away"] == pytest.approx(row["attached"] - BREAK)
+    assert disruption["seconds"] == pytest.approx(row["served"] - BREAK)
     assert row["first_event"] - row["attached"] == pytest.approx(result.numbers["roam_first"])
     assert row["fetched_events"] == result.numbers["roam_fetched"] > 0
     messages = captured(result).query("t >= @BREAK")

@@ -213,7 +213,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     numbers = json.loads(as_json.stdout)["numbers"]
     assert numbers["delivered"] > 0
     assert re.search(rf"delivered in time +{numbers['delivered']} ", brief.stdout)
-    assert len(brief.stdout.splitlines()) <= 15
+    assert len(brief.stdout.splitlines()) <= 17
     assert "radio busy" in full.stdout
     assert "radio busy" not in brief.stdout
     assert "Leave out --measure" not in brief.stdout
@@ -243,7 +243,7 @@ def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):
     assert warning.startswith("warning: node.gossip_interval")
     assert "gossip" not in result.stdout
     assert "delivery ratio" in result.stdout
-    assert len(result.stdout.splitlines()) <= 18
+    assert len(result.stdout.splitlines()) <= 20
 
 
 @pytest.mark.parametrize("command", ["check", "run --measure", "run --no-analysis"])

@@ -106,7 +106,7 @@ def walk(bed, folder):
 
 
 def captured_handoffs(folder, client) -> list[tuple[int, int, float, float]]:
-    """Return the old and the new broker, and the Unix times of the old one's last frame and the new one's ATTACHED."""
+    """Return the old and the new broker, and the Unix times of the old one's last frame and the new one's READY."""
     (folder / "roamcast.lua").write_text(dissect.wireshark_lua())
     wanted = f"udp.port == {wire.PORT} && !icmp && (ip.dst == 10.77.0.{10 + client} || eth.dst.ig == 1)"
     options = "-X", f"lua_script:{folder}/roamcast.lua", "-Y", wanted, "-T", "fields"
@@ -117,7 +117,7 @@ def captured_handoffs(folder, client) -> list[tuple[int, int, float, float]]:
     for line in testbed.run("tshark", "-r", folder / f"{client}.pcapng", *options, *fields).splitlines():
         at, address, types = line.split("\t")
         sender = int(address.rpartition(".")[2]) - 10
-        if "ATTACHED" in types.split(",") and sender != broker:
+        if "READY" in types.split(",") and sender != broker:
             if broker is not None:
                 handoffs.append((broker, sender, last_heard[broker], float(at)))
             broker = sender

@@ -40,10 +40,13 @@ def test_a_roaming_clients_handoffs_and_its_crash_are_rows_as_in_its_twin(bed, t
     real, twin = (roaming_device.check(tmp_path / name) for name in ("real", "twin"))
     assert real["broke"].tolist() == pytest.approx(twin["broke"].tolist(), abs=TOLERANCE)
     assert_same_records(tmp_path / "real", tmp_path / "twin", 3, "node_started", "published")
-    # The device has measured the time without a broker on its own clock.
-    detached = [record.get("detached_seconds") for record in map(json.loads, card.splitlines())]
+    # The device has measured the time without service on its own clock.
+    own = list(map(json.loads, card.splitlines()))
+    detached = [record["detached_seconds"] for record in own if record.get("kind") == "device_attached"]
+    waits = [record["seconds"] for record in own if record.get("kind") == "device_admitted"]
+    unserved = [away + wait for away, wait in zip(detached, waits, strict=True) if away]
     handoffs = real.query("kind == 'client'")
-    assert list(handoffs["joined"] - handoffs["noticed"]) == pytest.approx(list(filter(None, detached)), abs=1e-3)
+    assert list(handoffs["joined"] - handoffs["noticed"]) == pytest.approx(unserved, abs=1e-3)
     assert leftovers(bed.device) == ""
 
 
