@@ -5,7 +5,6 @@ adjacent ones that differ least. Topics thus become their longest common prefixe
 gaps.
 """
 
-import os
 from collections.abc import Callable, Iterable
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -95,7 +94,15 @@ def _common_constraints(first: Constraint, second: Constraint) -> list[Constrain
         return _common_bounds(first, second)
     if not {first.op, second.op} <= {"=", "in", "prefix"} or len(types) > 1 or types == {"bool"}:
         return []
-    return [Constraint(first.name, "prefix", [os.path.commonprefix(values)])]
+    return [Constraint(first.name, "prefix", [_common_prefix(min(values), max(values))])]
+
+
+def _common_prefix(lowest: Any, highest: Any) -> Any:
+    """Return the text or bytes with which these two begin, and thus all values that sort between them."""
+    for index in range(len(lowest)):
+        if lowest[index] != highest[index]:
+            return lowest[:index]
+    return lowest
 
 
 def _common_bounds(first: Constraint, second: Constraint) -> list[Constraint]:
