@@ -52,12 +52,6 @@ class Device(BaseDevice):
         """The table of the brokers in range."""
         return self._selector
 
-    def change_signing(self, signing: SigningKeys) -> None:
-        """Replace the signing key and the roster. Raises ValueError if signatures are off."""
-        if self.signatures is None:
-            raise ValueError("this node started without signatures; start it again to turn them on")
-        self.signatures.set_keys(signing)
-
     def _create_stall_detection(self) -> StallDetection | None:
         if not self.config.is_active("stall_detection"):
             return None

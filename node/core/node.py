@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.link.auth.keys import Keyring
+from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.endpoint import Endpoint
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.routing.local_clients import Deliver, LocalClients
@@ -37,6 +38,13 @@ class Node:
     def rekey(self, keys: Keyring) -> None:
         """Replace the group keys; see `Endpoint.rekey`."""
         self.endpoint.rekey(keys)
+
+    def change_signing(self, signing: SigningKeys) -> None:
+        """Replace the signing key and the roster. Raises ValueError if signatures are off."""
+        if not self.config.signatures:
+            raise ValueError("this node started without signatures; start it again to turn them on")
+        for layer in self.endpoint.layers:
+            layer.set_keys(signing)
 
     # ---- inputs from local clients, documented in LocalClients
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:

@@ -1,6 +1,7 @@
 """The hooks through which *layers*, our additions to the papers, extend the core. Times are in seconds."""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import Any
 
 from roamcast.node import wire
 from roamcast.node.core.base.component import Component, LinkHandlers
@@ -46,6 +47,9 @@ class Layer(Component):
     def admits(self, message: wire.Message, previous_hop: NodeId) -> bool:
         """Return False to drop a received event, or a message that wraps one, before anything else sees it."""
         return True
+
+    def set_keys(self, keys: Any) -> None:
+        """Called with the node's new `SigningKeys` (link/auth/signing.py)."""
 
     # ---- the channels of tree links, sessions and contacts
     def asks_for_ack(self, link: LinkId) -> bool:
