@@ -69,7 +69,7 @@ class Sender:
         budget: RecoveryBudget,
         channels: Channels,
         forward: Callable[[AnyEvent, LinkId, float], object],
-        names_filters: Callable[[LinkId], bool] = lambda link: True,
+        names_filters: Callable[[LinkId], bool],
     ) -> None:
         self._env = env
         self._store = store

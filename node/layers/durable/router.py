@@ -14,7 +14,6 @@ at most once.
 import math
 from collections.abc import Callable
 from functools import partial
-from typing import Protocol
 
 from roamcast.node import schema, wire
 from roamcast.node.core.base import capacity
@@ -22,6 +21,7 @@ from roamcast.node.core.base.interfaces import ManagedChannels, Neighborhood, Ra
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.source_route import SourceRouter
+from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.layers.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, Message
 from roamcast.node.layers.durable.scheduler import request_airtime
@@ -53,13 +53,6 @@ MAX_ETX = 4.0
 MAX_NEXT_HOPS = 3
 
 
-class Paths(Protocol):
-    """What the routing strategy knows of paths; see `Strategy`."""
-
-    def neighbor_towards(self, host: NodeId) -> NodeId | None: ...
-    def hop_failed(self, neighbor: NodeId) -> None: ...
-
-
 class DurableRouter(Layer):
     """Finds routes, and relays heartbeats, requests and replies.
 
@@ -73,7 +66,7 @@ class DurableRouter(Layer):
         source_router: SourceRouter,
         channels: ManagedChannels,
         budget: RecoveryBudget,
-        paths: Paths,
+        routing: Strategy,
         device_link: Callable[[NodeId], LinkId | None],
         receive: Callable[[Message], None],
     ) -> None:
@@ -85,7 +78,7 @@ class DurableRouter(Layer):
         self._neighbors = neighbors
         self._source_router = source_router
         self._channels = channels
-        self._paths = paths
+        self._routing = routing
         self._device_link = device_link
         self._receive = receive
         self.heartbeats = HeartbeatFlood(endpoint, neighbors, budget.load)
@@ -144,7 +137,7 @@ class DurableRouter(Layer):
 
     def _pass_on(self, route: Route, request: wire.LogRequest, tries: int = MAX_NEXT_HOPS) -> bool:
         """Send a request one hop further on the strategy's path. Return False if the strategy has none."""
-        hop = self._paths.neighbor_towards(self._brokers.get(request.publisher, request.publisher))
+        hop = self._routing.neighbor_towards(self._brokers.get(request.publisher, request.publisher))
         if hop is None or hop in route:
             return False
         onward = (*route, hop)
@@ -155,7 +148,7 @@ class DurableRouter(Layer):
         return True
 
     def _hop_failed(self, route: Route, request: wire.LogRequest, tries: int) -> None:
-        self._paths.hop_failed(route[-1])
+        self._routing.hop_failed(route[-1])
         if not tries or not self._pass_on(route[:-1], request, tries):
             self._endpoint.dropped("not_relayed")
 

@@ -267,9 +267,6 @@ class ColoredTree(Tree):
         self._close_link(link, reason, notify=True)
 
     # ---- radio neighbors
-    def neighbor_up(self, peer: Peer) -> None:
-        """Do nothing: the neighbor's depth arrives with its HELLO."""
-
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.joiner.depths.pop(peer.node, None)
         self._waitlist.update(peer.node, seeking=False)
