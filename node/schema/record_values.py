@@ -1,12 +1,10 @@
-"""The values that record fields can hold: ranges, text patterns and enumerations. records.toml has the types.
+"""The values that record fields can hold: ranges, text patterns and reasons. records.toml has the types.
 
 `fleet collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a
 hostile datagram can make a node record.
 """
 
 import sys
-from collections.abc import Collection
-from functools import cache
 
 from roamcast.node.schema import messages
 
@@ -180,12 +178,6 @@ DROPPED = {
 }
 
 
-# A reason for closing a channel or dropping a neighbor also appears in the records of its users.
-_CHANNEL = "channel reset overflow malformed out_of_sync"
-_NEIGHBOR = "silent one_way restarted channel idle"
-_FALLBACK = "link_lost timeout overflow"
-_SESSION = "stopped left idle expired restarted unclaimed evicted"
-_STATE = "up down gone"
 REJECTIONS = ("unsigned", "unknown_group_key", "unknown_signer", "bad_signature")  # among DROPPED
 
 # These are the causes for which a network leaves the tree. Each text can follow the word "because".
@@ -231,49 +223,3 @@ def purpose_family(counted: str) -> str | None:
 def schema_type(counted: str) -> str:
     """Return the name in messages.toml of a counted type."""
     return "STRATEGY_CONTROL" if counted.startswith("STRATEGY_CONTROL:") else counted
-
-
-@cache
-def enumerations() -> dict[str, dict[str, frozenset[str]]]:
-    """Return the allowed values by record kind and field. `a.b` is the field b of each item in the list a."""
-    allowed: dict[str, dict[str, str | Collection[str]]] = {
-        "event_dropped": {"reason": "link_lost overflow congestion hops"},
-        "event_rejected": {"reason": REJECTIONS},
-        "gap": {"reason": GAP_REASONS},
-        "neighbor_down": {"reason": _NEIGHBOR},
-        "mode_changed": {"mode": "broadcast", "cause": LEFT_TREE},
-        "link_lost": {"reason": LINK_LOST},
-        "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
-        "repair_started": {"cause": "repair merge"},
-        "repair_ended": {"cause": "repair merge", "outcome": "joined elected refused timeout"},
-        "adopted": {"procedure": "local global root merge"},
-        "link_fading": {"cause": "signal beacons retries parent"},
-        "unsubscriptions_processed": {"cause": "timer flush rec abandoned broken"},
-        "link_activated": {"cause": "informed shared no_path timeout refused broken"},
-        "path_refused": {"reason": "busy gone unknown no_path large timeout broken late"},
-        "path_broken": {"reason": "link neighbor timeout"},
-        "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
-        "ordering_abandoned": {"reason": f"queue_full {_FALLBACK}"},
-        "device_detached": {
-            "reason": f"unanswered silent restarted better_broker broker_stopping requested stopped {_CHANNEL}"
-        },
-        "publication_dropped": {"reason": "bytes age stopped"},
-        "session_suspended": {"reason": f"device_detached silent digest superseded broker_stopping {_CHANNEL}"},
-        "session_closed": {"reason": _SESSION},
-        "handoff": {"outcome": "fetched unknown abandoned"},
-        "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},
-        "part_declared": {"what": "message record"},
-        "part_phase": {"part": PURPOSES},
-        "corrupted": {"what": "tables clients flags clocks messages restart"},
-        "queue_overflow": {"message": message_families()},
-        "traffic": {"sent.type": message_families(), "received.type": message_families(), "dropped.reason": DROPPED},
-        "interface": {"state": _STATE},
-        "host_down": {"cause": "stop crash died"},
-        "host_interface": {"state": _STATE},
-        "radio_transmissions": {"message": message_families()},
-        "radio_dropped": {"reason": "overflow host_down"},
-    }
-    return {
-        kind: {name: frozenset(known.split() if isinstance(known, str) else known) for name, known in fields.items()}
-        for kind, fields in allowed.items()
-    }

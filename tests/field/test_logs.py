@@ -16,7 +16,6 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.overlay.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.host.recording.logs import FieldRecordLog, rotated_files
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
-from roamcast.node.schema.record_values import enumerations
 from tests.analysis.support.ingest import ingest_text
 from tests.support.inputs.field_logs import (
     WALK,
@@ -29,6 +28,7 @@ from tests.support.inputs.field_logs import (
     write,
     written,
 )
+from tests.support.record_values import enumerations
 
 pytestmark = pytest.mark.usefixtures("quick_disk")
 

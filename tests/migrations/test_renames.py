@@ -9,8 +9,8 @@ from roamcast import topologies
 from roamcast.migrations import runs
 from roamcast.migrations.renames import RENAMES
 from roamcast.node import schema
-from roamcast.node.schema import record_values
 from roamcast.topologies import ScenarioError
+from tests.support import record_values
 
 # These have no successor. They recorded forgeries, suspicions of them, or the layout of a field node's files.
 RETIRED_KINDS = {"acknowledgement_forged", "falsely_delivered", "joined", "partition_heard", "unicasts_missing"}

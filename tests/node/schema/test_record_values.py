@@ -9,9 +9,9 @@ import pytest
 
 from roamcast.node import schema
 from roamcast.node.schema import record_values
-from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations
+from roamcast.node.schema.record_values import TEXT_PATTERNS
 from tests.node.support.malformed import REASONS
-from tests.support.record_values import unknown_values
+from tests.support.record_values import enumerations, unknown_values
 
 NODE = Path(__file__).parents[3] / "node"
 # Free text: names, hashes and sentences.
