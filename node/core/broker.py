@@ -13,7 +13,7 @@ from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core import overlay
 from roamcast.node.core.base.component import Component, HopHandlers
 from roamcast.node.core.base.group_commit import Database
-from roamcast.node.core.base.interfaces import Digest, SessionRouter, TreeListener, TreeStatus
+from roamcast.node.core.base.interfaces import Digest, TreeListener, TreeStatus
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.delivery import EventDelivery
 from roamcast.node.core.faults import Injection, Injector
@@ -33,7 +33,6 @@ from roamcast.node.core.overlay.exchange.spare_search import SpareSearch
 from roamcast.node.core.overlay.maodv.tree import Maodv
 from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.core.overlay.optimize.radio_costs import RadioCosts
-from roamcast.node.core.overlay.optimize.tap import Tap
 from roamcast.node.core.overlay.tree import Tree, TreeClass
 from roamcast.node.core.parts.drop_policy import choose_entry
 from roamcast.node.core.parts.host import PartHost
@@ -130,12 +129,11 @@ class BaseBroker(Node):
             self.require_spare_search()
 
         # Clients
-        router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         advertiser = self.core.tree_routing if "advertised" in config.features() else None
         self.database = Database(env, node)
-        self.clients = LocalClients(endpoint, router, advertiser, RestartFilter(endpoint, self.database))
+        self.clients = LocalClients(endpoint, self.routing, advertiser, RestartFilter(endpoint, self.database))
         self.sessions = Sessions(
-            endpoint, self.neighbors, self.links, router, self.tree, self.source_router, self.budget, self.parts
+            endpoint, self.neighbors, self.links, self.routing, self.tree, self.source_router, self.budget, self.parts
         )
         self.delivery = EventDelivery(endpoint, self.clients, self.sessions, self.store)
 

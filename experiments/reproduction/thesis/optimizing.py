@@ -150,8 +150,6 @@ class Experiment:
                 self.world.brokers[node].routing.subscribe(CLIENT, job_filter(job))
             else:
                 self.world.brokers[node].routing.unsubscribe(CLIENT, job_filter(job).hash)
-            if self.optimizers:
-                self.optimizers[node].subscriptions_changed()
 
     # ---- the world's hooks ------------------------------------------------------------------------
     def _sent(self, message: wire.Message, sender: NodeId, receiver: NodeId) -> None:

@@ -27,7 +27,7 @@ from roamcast.node.core.overlay.optimize.optimizer import Optimizer
 from roamcast.node.core.routing.table import digest_of
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
-from roamcast.node.types import EventId, LinkId, NodeId, Route
+from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import Job, Lane
@@ -104,7 +104,7 @@ class Associativity(Optimizer):
         self._by_share = ctx.endpoint.config.associativity_metric == "share"
         self._drop_weakest = ctx.endpoint.config.associativity_drop == "weakest"
         self._zone = EMPTY_ZONE
-        self._stale = True  # the clients may have changed their subscriptions
+        self._digests: list[bytes] = []  # of the clients' subscriptions, as `_zone` reflects them
         self._links: dict[LinkId, None] = {}  # those that know this broker's zone
         self._zones: dict[LinkId, Zone] = {}  # announced by the neighbors
         self._covered: dict[LinkId, tuple[bytes, float]] = {}  # digest and associativity of each link's zone
@@ -125,12 +125,6 @@ class Associativity(Optimizer):
         interval = self._endpoint.config.optimize_interval
         timer = PeriodicTimer(self._env, interval, lambda: self._jobs.submit(self._tick(), "period"))
         timer.set(self._env.random.random())
-
-    def consumed(self, event: EventId) -> None:
-        """Do nothing: interests are derived from subscriptions."""
-
-    def subscriptions_changed(self) -> None:
-        self._stale = True
 
     def _receive(self, handler: Handler, link: LinkId, message: wire.Message) -> None:
         if self._queued >= MAX_QUEUED:
@@ -153,7 +147,7 @@ class Associativity(Optimizer):
         for link in [link for link in self._links if link not in self._ctx.links]:
             for by_link in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 by_link.pop(link, None)
-        changed = self._stale and (yield from self._update_local_zone())
+        changed = yield from self._update_local_zone()
         new = [link for link in self._ctx.links if link not in self._links]
         self._links |= dict.fromkeys(new)
         if recipients := list(self._links) if changed else new:
@@ -177,11 +171,13 @@ class Associativity(Optimizer):
 
     def _update_local_zone(self) -> Generator[int, None, bool]:
         """Recompute the local zone and return whether it changed. Growth triggers a search."""
-        self._stale = False
-        table = self._ctx.table.by_hop()
-        subscribed = {
-            filter_.plain for hop, filters in table.items() if type(hop) is str for filter_ in filters.values()
-        }
+        table = self._ctx.table
+        clients = [hop for hop in table.by_hop() if type(hop) is str]
+        digests = [table.digest(client) for client in clients]
+        if digests == self._digests:
+            return False
+        self._digests = digests
+        subscribed = {filter_.plain for client in clients for filter_ in table.filters_of(client).values()}
         before = self._zone
         self._zone = truncate_zone(subscribed)
         if self._zone != subscribed:

@@ -73,9 +73,6 @@ class Consensus(Optimizer):
         if self._heuristic.compares_interests:
             self._cache.add(event)
 
-    def subscriptions_changed(self) -> None:
-        """Do nothing: interests are derived from events."""
-
     # ---- algorithm 17: broadcast and evaluation
     def _broadcast(self) -> None:
         bloom, sample = self._cache.end_period()

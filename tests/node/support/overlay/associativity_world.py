@@ -72,7 +72,6 @@ class Network(World):
     def subscribe(self, node, low, high):
         self.zones[node] = low, high
         self.change(self.tree)
-        self.members[node].optimizer.subscriptions_changed()
         return self
 
     def settle(self):

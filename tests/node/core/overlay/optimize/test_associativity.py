@@ -311,7 +311,6 @@ def test_exceeding_the_filter_limit_of_a_message_is_recorded():
     network = converged(chain(2), {})
     for n in range(MAX_ZONE_FILTERS + 6):
         network.members[0].table.add("client", between(n, n + 1))
-    network.members[0].optimizer.subscriptions_changed()
     network.wait(1.1)
     ((*_, announced),) = network.of(wire.Zone)
     assert overlap_size(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)

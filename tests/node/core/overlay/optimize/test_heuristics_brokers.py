@@ -10,7 +10,6 @@ import pytest
 from roamcast.experiments.reproduction.thesis.world import World
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.overlay.optimize.tap import Tap
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.core.routing_core import OPTIMIZERS
 from roamcast.node.filters import parse
@@ -75,7 +74,7 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
         job = rng.randrange(len(problem.jobs))
         source, *subscribers = problem.jobs[job][1]
         event = wire.Event(source, 1, number, 0.0, 0, {"job": job}, b"")
-        Tap(world.brokers[source].routing, optimizers[source]).publish(event)
+        world.brokers[source].routing.publish(event)
         expected.update((node, number) for node in subscribers)
     world.clock.run(25)
     assert len(trees) > 3
