@@ -292,6 +292,8 @@ class RoutingCore:
         self.reconciler.lost(link)
         if self.exchange is not None:
             self.exchange.lost(link)
+        for component in self.components:
+            component.link_lost(link)
 
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
         self._endpoint.env.record(

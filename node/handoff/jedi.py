@@ -9,7 +9,8 @@ This is `handoff_protocol = "jedi"`. Source: cugola-murphy-picco-mobile-environm
 5. The new broker merges both buffers, and serves the client.
 
 The node has done step 1 when the client arrives, and `Move.fetch` runs steps 2 to 4 and the merge. Unlike in the paper,
-the previous broker may be out of reach. The client then waits only `handoff_wait`, and gets those events late.
+the previous broker may be out of reach. The client then waits until a search for it has failed, or for
+`handoff_wait` at most, and gets those events late.
 """
 
 from roamcast.node.handoff import HandoffProtocol, Move
@@ -28,6 +29,9 @@ class Jedi(HandoffProtocol):
     def on_fetch_ended(self, move: Move, previous_broker: int, outcome: str) -> None:
         if not move.pending:
             move.serve()
+
+    def on_search_failed(self, move: Move) -> None:
+        move.serve()
 
 
 # A copy of this file is a plug-in.

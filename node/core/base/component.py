@@ -42,6 +42,9 @@ class Component:
     def link_gained(self, link: LinkId) -> None:
         """Called when the routing has a new tree link, from a repair, a merge or a planned exchange."""
 
+    def link_lost(self, link: LinkId) -> None:
+        """Called when a tree link has broken."""
+
     def tree_changed(self) -> None:
         """Called when this node's parent, depth or leader has changed."""
 

@@ -109,6 +109,9 @@ class Layer(Component):
     def session_served(self, hop: str, timed_out: bool) -> None:
         """Called at a broker when a device's handoff has ended, and its events flow."""
 
+    def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
+        """Called, maybe repeatedly, if the events that were buffered for a device since a time are missing."""
+
     def admitted(self) -> None:
         """Called at a device when its broker serves it, before its waiting publications leave."""
 

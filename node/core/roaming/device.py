@@ -139,6 +139,7 @@ class BaseDevice(Node):
         self._attach_sequence = 0
         self._sessions: list[RemoteSession] = []  # earliest first
         self._left_at: float | None = None
+        self._served_at = self.env.now()  # when a broker last confirmed that it serves this device
         self._preferred: NodeId | None = None  # for the next attachment
         transport = DeviceTransport(self.endpoint, self._selector)
         services = NodeServices(
@@ -453,18 +454,21 @@ class BaseDevice(Node):
             previous_brokers=brokers,
             detached_seconds=away,
         )
-        self.uplink.open(attachment.link)
+        self.uplink.open(attachment.link, self._served_at)
         self.selection.on_attached(sender.node)
 
     def _on_served(self, sender: Peer, message: wire.Served) -> None:
         attachment = self._match(sender, message.link_token)
         if attachment is not None and attachment.is_open:
             attachment.remote.path = message.path
+            if attachment.phase is Phase.SERVED:
+                self._served_at = self.env.now()
         self._keepalive.on_served(sender, message)
 
     def _on_ready(self, attachment: Attachment, message: wire.Ready) -> None:
         if attachment.phase is Phase.ATTACHED:
             attachment.enter(Phase.SERVED)
+            self._served_at = self.env.now()
             broker = attachment.broker.node
             seconds = round(self.env.now() - attachment.since, 6)
             self.env.record(

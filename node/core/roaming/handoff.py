@@ -13,13 +13,14 @@ STOP follows the subscriptions through the tree's FIFO channels, so every event 
 the tree path to B1, and is flooded if that path is unknown, broken or silent. Replies take the reverse route.
 
 B1 keeps its events until a final FETCH confirms them, so a device can move on during a handoff. B2 recovers from any
-lost message by repeating STOP.
+lost message by repeating STOP. If B2 serves the device without B1's buffer, backfill makes up for that.
 
 With `handoff = false`, only step 1 remains. B1 keeps its session until it expires, or until the device returns.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Protocol
 
 from roamcast.node import schema, wire
@@ -39,6 +40,7 @@ BATCH_EVENTS = 64  # a larger event goes alone
 MAX_ROUTE = schema.bound("STOP", "route")
 MAX_PREVIOUS = schema.bound("STOP", "previous_brokers")
 ADOPTER_SEARCHES = (0.0, 1.0, 3.0)  # Times of the STOPs that look for an adopted session, in units of `handoff_wait`.
+SEARCH_TIME = 0.125  # of `handoff_wait`; a broker that is still in the tree answers a flooded STOP sooner
 MAX_SEEN_STOPS = 1024  # for duplicate detection
 MIN_BUFFERS = 64  # in transit to this broker, and from it; `max_devices` if that is more
 MAX_RETRY_DELAY = 16.0  # s between two STOPs of one handoff, at most
@@ -93,6 +95,12 @@ class Handoff:
     def pending(self) -> list[Transfer]:
         return [transfer for transfer in self.transfers.values() if not transfer.outcome]
 
+    @property
+    def has_gap(self) -> bool:
+        """Whether the buffer of the device's latest session is lost, or has yet to arrive."""
+        outcomes = [transfer.outcome for transfer in self.transfers.values()]
+        return self.session.is_replacement or (bool(outcomes) and outcomes[-1] != "fetched")
+
 
 def event_batch(
     entries: Sequence[Entry], start: int, now: float, max_bytes: int = BATCH_BYTES
@@ -131,6 +139,7 @@ class SessionTable(Protocol):
     def release(self, session: Session, reason: str) -> list[Entry]: ...
     def handoff_began(self, handoff: Handoff) -> None: ...
     def fetch_ended(self, handoff: Handoff, previous_broker: NodeId, outcome: str) -> None: ...
+    def search_failed(self, handoff: Handoff) -> None: ...
 
 
 class Handoffs:
@@ -156,6 +165,8 @@ class Handoffs:
         self._max_buffers = max(self._config.max_devices, MIN_BUFFERS)
         self._stopped: BoundedDict[NodeId, StoppedBuffer] = BoundedDict(self._max_buffers)
         self._seen_stops: SeenSet[wire.Stop] = SeenSet(MAX_SEEN_STOPS)
+        # The STOPs that this broker has sent along a tree path, by device and next hop.
+        self._unanswered: BoundedDict[tuple[NodeId, NodeId], wire.Stop] = BoundedDict(self._max_buffers)
         # Drawn on first use, so that a network without devices consumes no random numbers here.
         self._request_id: int | None = None
         self.hop_handlers: HopHandlers = {}
@@ -195,7 +206,9 @@ class Handoffs:
         if not self._is_active(handoff) or session.is_served:
             return
         timed_out = bool(handoff.pending)
-        if timed_out:
+        if handoff.has_gap:
+            self._request_backfill(handoff)
+        if timed_out or handoff.has_gap:
             session.merge([])  # backfill may have reordered events
         if handoff.transfers:
             self._env.record(
@@ -207,6 +220,11 @@ class Handoffs:
                 events=len(session.buffer),
             )
         self._sessions.serve(session, timed_out)
+
+    def _request_backfill(self, handoff: Handoff) -> None:
+        session = handoff.session
+        for layer in self._endpoint.layers:
+            layer.session_missed(session.hop, list(session.filters.values()), session.absent_since)
 
     def _forgo(self, session: Session) -> None:
         """Serve the device without its buffered events, and make it forget its previous sessions."""
@@ -238,8 +256,47 @@ class Handoffs:
         if not paths:
             handoff.flooded = True
             self._flood(message, None, is_nearby=is_first and bool(handoff.transfers))
+        if is_first and not paths:
+            self._await_search(handoff)
         for path in paths:
             self._forward_stop(message._replace(tree_path=path), 0)
+
+    def _await_search(self, handoff: Handoff) -> None:
+        """Tell the protocol if the STOP that was just flooded stays unanswered.
+
+        Only a flood that replaces a tree path counts. On an intact path, silence is due to queues.
+        """
+
+        def if_unanswered(action: Callable[[Handoff], None]) -> None:
+            is_arriving = any(transfer.serial for transfer in handoff.pending)
+            if handoff.pending and not is_arriving:
+                action(handoff)
+
+        seconds = self._search_time()
+        # Events that are backfilled before the device is served still get into their order.
+        self._env.call_later(seconds / 2, partial(if_unanswered, self._request_backfill))
+        self._env.call_later(seconds, partial(if_unanswered, self._sessions.search_failed))
+
+    def _search_time(self) -> float:
+        return SEARCH_TIME * self._config.handoff_wait
+
+    def _on_astray(self, handoff: Handoff) -> None:
+        """Flood STOP, because its tree path is broken."""
+        if not handoff.flooded and handoff.pending:
+            self._send_stop(handoff)
+            self._await_search(handoff)
+
+    def link_lost(self, neighbor: NodeId) -> None:
+        """Report the STOPs that were waiting for an answer over the tree link to this neighbor."""
+        for (device, next_hop), message in list(self._unanswered.items()):
+            if next_hop != neighbor:
+                continue
+            del self._unanswered[device, next_hop]
+            way_here = message.route[:-1]
+            if way_here:
+                self._send_status(message._replace(route=way_here), "astray")
+            elif device in self._active:
+                self._on_astray(self._active[device])
 
     def _next_request_id(self) -> int:
         if self._request_id is None:
@@ -267,8 +324,10 @@ class Handoffs:
 
     def _forward_stop(self, message: wire.Stop, index: int) -> bool:
         """Forward STOP from position `index` of its tree path. Return False if the next link is missing."""
-        link = self._link_to(message.tree_path[index + 1])
+        next_hop = message.tree_path[index + 1]
+        link = self._link_to(next_hop)
         if link is not None:
+            self._unanswered.put((message.device, next_hop), message)
             self._relay([link], message)
         return link is not None
 
@@ -289,6 +348,7 @@ class Handoffs:
         if any(unwrap_event(event, 0.0) is None for event in message.events):  # may be nested too deeply to relay
             self._endpoint.dropped("misplaced")
             return
+        self._unanswered.pop((message.device, previous_hop), None)
         if not self._route(previous_hop, message):
             return
         handoff = self._active.get(message.device)
@@ -298,8 +358,7 @@ class Handoffs:
         sender = message.route[0]
         transfer = handoff.transfers.get(sender)
         if message.status == "astray":
-            if not handoff.flooded and handoff.pending:
-                self._send_stop(handoff)
+            self._on_astray(handoff)
         elif message.status == "adopted":
             self._redirect(handoff, origin=message.serial, adopter=sender)
         elif transfer is None or transfer.outcome:

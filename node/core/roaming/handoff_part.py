@@ -95,6 +95,12 @@ class HandoffProtocol(Part):
         `outcome` is "fetched", "unknown" (that broker holds nothing) or "abandoned" (it has not answered).
         """
 
+    def on_search_failed(self, move: Move) -> None:
+        """Called when no known path leads to the pending brokers, and none has answered a search of the network.
+
+        They have crashed or are cut off, or the tree is under repair. The node goes on asking them.
+        """
+
     def on_client_left(self, client: int, reason: str) -> None:
         """Called after a client has detached or fallen silent. `reason` is that of the record `session_suspended`."""
 

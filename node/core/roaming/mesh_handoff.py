@@ -25,6 +25,7 @@ from roamcast.node.util.containers import BoundedDict
 
 HEAD_START = 0.25  # of `handoff_wait`
 IDLE_HEAD_START = 0.05  # likewise below IDLE_LOAD, where no event waits in a queue
+SEARCH_HEAD_STARTS = 3  # a search takes one before STOP leaves, one for its way, and one for the answer's
 IDLE_LOAD = 0.1  # share of the time that this broker and its neighbors take
 MESH_BATCH_BYTES = 640  # Bytes of the events in one HANDED, which then needs no fragments. Each STOP repeats one batch.
 JITTER = 0.01  # s before a rebroadcast, at most
@@ -78,6 +79,11 @@ class MeshHandoffs(Handoffs):
     def _head_start(self) -> float:
         is_idle = self._budget.load.neighborhood().total() < IDLE_LOAD
         return (IDLE_HEAD_START if is_idle else HEAD_START) * self._config.handoff_wait
+
+    def _search_time(self) -> float:
+        if not self._broadcasts():
+            return super()._search_time()
+        return SEARCH_HEAD_STARTS * self._head_start()
 
     def _is_on_the_way(self, message: wire.Stop) -> bool:
         """Return whether this is the new broker, or a neighbor that may be needed to reach a previous broker."""

@@ -61,6 +61,7 @@ class Session:
         self.link: LinkId | None = None
         self.heard_at = self.away_since = self._env.now()  # s
         self.alive_at = self.heard_at  # of its latest ALIVE or ATTACH
+        self.absent_since = self.heard_at  # when a broker last served the device before this attachment
         self.resumed = False  # the device has returned to this session
         self.origin: NodeId | None = None  # the stopped broker at which the device expects this session
         self.is_transferred = False  # this broker is stopping, and a neighbor answers for the session

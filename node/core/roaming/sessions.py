@@ -265,6 +265,7 @@ class Sessions(Component):
         outdated = [key for key in session.filters if key not in session.registered]
         self._unsubscribe(session, outdated)
         session.enter(Phase.SERVED if session.is_served else Phase.FETCHING)
+        session.absent_since = self._env.now() - min(message.absence / 1000, self._config.client_age)
         self.expected.remove(session.device)
         self.handoffs.begin(session)
 
@@ -276,6 +277,12 @@ class Sessions(Component):
         move = self._moves.get(handoff.session.device)
         if move is not None:  # or else the protocol has just released the session
             self.protocol.on_fetch_ended(move, previous_broker, outcome)
+
+    def search_failed(self, handoff: Handoff) -> None:
+        self.protocol.on_search_failed(self._moves[handoff.session.device])
+
+    def link_lost(self, link: LinkId) -> None:
+        self.handoffs.link_lost(link.other_end(self._local))
 
     def serve(self, session: Session, waited: bool) -> None:
         """Start delivering events and accepting publications. `waited`: the handoff timed out."""

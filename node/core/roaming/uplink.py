@@ -17,7 +17,7 @@ from roamcast.node.core.routing.duplicates import SeenEvents
 from roamcast.node.core.routing.table import SubscriptionTable, batches
 from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import BufferedEvent, id_of, key_of
+from roamcast.node.wire.events import BufferedEvent, age_of, id_of, key_of
 from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
@@ -60,8 +60,8 @@ class Uplink:
         return len(self._requested)
 
     # ---- the channel
-    def open(self, link: LinkId) -> None:
-        """Send all filters to a new broker, followed by MOVE_IN."""
+    def open(self, link: LinkId, served_at: float) -> None:
+        """Send all filters to a new broker, followed by MOVE_IN. The device was last served at `served_at` (s)."""
         self._link = link
         self._denied.clear()
         self._requested.clear()
@@ -69,7 +69,7 @@ class Uplink:
         filters = self._admit(subscription for _, subscription in self._table)
         for batch in batches(filters):
             self._announce(link, wire.Want(batch))
-        self._announce(link, wire.MoveIn(len(filters)))
+        self._announce(link, wire.MoveIn(len(filters), age_of(served_at, self._env.now())))
 
     def digest(self) -> bytes:
         """Return the digest for ALIVE, or no bytes while a change of filters is unacknowledged."""

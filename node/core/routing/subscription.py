@@ -319,6 +319,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         if is_new:
             self._add_new_entry(hop, subscription, since)
         if since is not None:
+            self._needed_since = min(self._needed_since, since)  # for the links that open later
             for link, announcer in self._announcers.items():
                 if link != hop:
                     announcer.request_backfill(subscription.hash, since)

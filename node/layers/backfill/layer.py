@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 from roamcast.node import wire
 from roamcast.node.core.base.layer import EventTest, Layer
-from roamcast.node.core.routing.propagation import PropagatingStrategy
+from roamcast.node.core.routing.propagation import REPAIR_WINDOW, PropagatingStrategy
 from roamcast.node.core.routing.strategy import Context
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing_core import RoutingCore
@@ -29,6 +29,8 @@ class Backfill(Layer):
         config = ctx.endpoint.config
         self._env = ctx.endpoint.env
         self._store = ctx.store
+        self._ctx = ctx
+        self._routing = routing
         self._recent = RecentEvents(config.backfill_window, ctx.store)
         self._sender = Sender(self._env, ctx.store, ctx.budget, ctx.channels, routing.forward_late, self._names_filters)
         self.link_handlers = {wire.EventRequest: self._sender.request_received}
@@ -53,6 +55,22 @@ class Backfill(Layer):
     ) -> None:
         missed = self._recent.missed(link, filters, self._sender.resume_from(since), only)
         self._sender.offer(link, missed, since)
+
+    def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
+        """Give a device the stored events, and ask the tree for the rest. The device drops those that it has."""
+
+        def deliver_stored() -> None:
+            for entry in self._recent.missed(None, filters, since):
+                if self._ctx.delivery.deliver(hop, entry.event, entry.published_at):
+                    budget.charge(budget.load.count_unicast(entry.size))
+
+        budget = self._ctx.budget
+        since = max(since - REPAIR_WINDOW, self._env.now() - self._ctx.endpoint.config.backfill_window)
+        budget.request(deliver_stored)
+        if isinstance(self._routing, SubscriptionForwarding):
+            for subscription in list(self._routing.table.filters_of(hop).values()):
+                self._routing.add_entry(hop, subscription, since)
+            self._routing.flush()
 
     def has_backlog(self, link: LinkId) -> bool:
         return self._sender.has_backlog(link)

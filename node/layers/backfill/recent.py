@@ -41,7 +41,9 @@ class RecentEvents:
             if entry.size > LARGE_EVENT_BYTES:
                 self._large_added_at = now
 
-    def missed(self, link: LinkId, filters: Collection[Filter], since: float, only: EventTest | None = None) -> Matches:
+    def missed(
+        self, link: LinkId | None, filters: Collection[Filter], since: float, only: EventTest | None = None
+    ) -> Matches:
         """Return the matching events that arrived since `since` and have not crossed the link.
 
         `only` selects further.

@@ -152,7 +152,7 @@ class LoneSessions(IdealChannels):
         sequence = next(self._attach_sequences)
         self.from_device(wire.Attach(sequence, sequence, TOKEN, tuple(previous), tuple(paths)), device)
         self.from_device(wire.Want(tuple(filters)), device)
-        self.from_device(wire.MoveIn(len(filters)), device)
+        self.from_device(wire.MoveIn(len(filters), 0), device)
         return self.sessions.by_device[device]
 
     def move_out(self, session, leave=False):

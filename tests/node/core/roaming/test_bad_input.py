@@ -65,7 +65,7 @@ class FakeDevice:
         if not answers or not answers[-1].refused:
             if filters:
                 self.send_on_channel(wire.Want(tuple(map(parse, filters))))
-            self.send_on_channel(wire.MoveIn(len(filters)))
+            self.send_on_channel(wire.MoveIn(len(filters), 0))
         return answers[-1].refused if answers else None
 
 

@@ -11,6 +11,7 @@ from roamcast.node.core.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.core.roaming.buffer import Entry
 from roamcast.node.core.roaming.session import MAX_RECENT, Phase, Session
 from roamcast.node.device import STOP_DEADLINE
+from roamcast.node.handoff.jedi import Jedi
 from roamcast.node.layers.planned_stop.steps import DEADLINE
 from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_world import APP, DEVICE, broker_of, last_record, published, world_with_device
@@ -53,8 +54,8 @@ def test_a_session_is_resumed():
 
 
 def test_a_restarted_broker_has_lost_its_buffer():
-    """The broker replies that it has no session, so there is no wait, and only its buffered events are lost."""
-    world = world_with_device()
+    """The broker knows that it has no session, so there is no wait. Without backfill, its buffered events are lost."""
+    world = world_with_device(backfill_window=0)
     first = published(world, 3)
     world.hear(DEVICE, [])
     lost = published(world, 10)
@@ -73,8 +74,41 @@ def test_a_restarted_broker_has_lost_its_buffer():
     assert last_record(world, "device_admitted")["seconds"] < 0.5
 
 
+@pytest.mark.parametrize("config", [{}, {"forwarding": "simple"}, {"forwarding": "covering"}], ids=str)
+@pytest.mark.extended_after(1)
+def test_backfill_brings_the_events_of_each_restart_of_the_only_broker(config):
+    """The second time, the device is back before the broker has joined the tree."""
+    world = world_with_device(**config)
+    events = published(world, 3)
+    for is_cut_off in (False, True):
+        world.crash(0)
+        events += published(world, 10, seconds=1.0)
+        if is_cut_off:
+            world.cut((0, 1))
+        world.start(0)
+        world.run(4.0)
+        assert broker_of(world) == 0
+        world.restore((0, 1))
+        world.run(6.0)
+        assert world.got(DEVICE) == events
+    assert len(world.kinds("duplicate")) <= 13  # only those from shortly before each crash
+
+
+@pytest.mark.parametrize(("new", "publisher"), [(1, 3), (3, 1), (2, 2)])
+def test_a_device_neither_waits_for_its_crashed_broker_nor_misses_events(new, publisher):
+    """Under (3, 1), STOP is already on its way when a relay loses the link to the crashed broker."""
+    world = world_with_device(delay=0.002)
+    world.hear(DEVICE, [0, new])
+    events = published(world, 100, host=publisher)
+    world.crash(0)
+    events += published(world, 30, host=publisher)
+    assert broker_of(world) == new
+    assert last_record(world, "device_admitted")["seconds"] < 0.5
+    assert world.got(DEVICE) == events
+
+
 def test_events_from_a_partitioned_broker_arrive_late():
-    """In a partition, new events are delivered after handoff_wait, and buffered events once the partition heals."""
+    """In a partition, new events are delivered after a search, and buffered events once the partition heals."""
     world = world_with_device(handoff_wait=1.5)
     published(world, 3, host=0)
     world.hear(DEVICE, [])
@@ -86,7 +120,7 @@ def test_events_from_a_partitioned_broker_arrive_late():
     world.run(6.0)
     waited = last_record(world, "handoff_wait_ended")
     assert waited["timed_out"]
-    assert waited["seconds"] == pytest.approx(1.5, abs=0.01)
+    assert waited["seconds"] == pytest.approx(1.5 / 8, abs=0.01)
     assert last_record(world, "device_admitted")["timed_out"]
     there = published(world, 5, host=3)
     assert set(there[:4]) <= set(world.got(DEVICE))
@@ -408,6 +442,7 @@ def test_reattachment_during_a_handoff(back, phases, monkeypatch):
         seen.append((world.clock.time, phase))
 
     monkeypatch.setattr(Session, "enter", noting)
+    monkeypatch.setattr(Jedi, "on_search_failed", lambda self, move: None)  # so that the wait takes `handoff_wait`
     world.crash(0)
     world.hear(DEVICE, [3])
     while not seen or seen[-1][1] is not Phase.FETCHING:
@@ -441,7 +476,7 @@ def test_a_late_attached_is_ignored():
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
 def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     """The broker that handed the events over has discarded them, and the device no longer lists that broker."""
-    world = world_with_device(handoff_wait=20.0)
+    world = world_with_device(handoff_wait=160.0)  # a search takes 20 s
     world.crash(0)
     world.hear(DEVICE, [1])
     world.run(8.0)

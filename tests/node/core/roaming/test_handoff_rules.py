@@ -65,8 +65,8 @@ def test_each_handoff_fetches_its_batches_and_puts_them_before_the_new_events(le
 def test_each_unanswered_handoff_serves_the_device_in_time_and_retries_with_the_same_backoff():
     broker = LoneSessions(client_age=50)
     for first in (10, 20):
-        session = broker.attach([AT_1])
-        assert [to for to, _ in broker.take(wire.Stop)] == [1, 2]
+        session = broker.attach([AT_1], [(1, BROKER)])
+        assert [to for to, _ in broker.take(wire.Stop)] == [1]
         session.deliver(event(first + 1))
         session.deliver(event(first))
         assert stop_times(broker, session, 1) == [1]
@@ -77,6 +77,27 @@ def test_each_unanswered_handoff_serves_the_device_in_time_and_retries_with_the_
         broker.acknowledge(session.link)
         assert stop_times(broker, session, 70) == [1, 5, 13, 29, 45]
         assert broker.recorded("handoff", "outcome", "seconds") == [("abandoned", 63)]
+
+
+@pytest.mark.parametrize("answers", [False, True])
+@pytest.mark.parametrize("path", ["unknown", "astray", "lost"])
+def test_each_search_without_a_tree_path_ends_the_wait_unless_a_buffer_begins_to_arrive(path, answers):
+    broker = LoneSessions()
+    for first in (10, 20):
+        broker.attach([AT_1], [] if path == "unknown" else [(1, BROKER)])
+        if path == "astray":
+            answer(broker, broker.take(wire.Stop)[0][1], status="astray")
+        elif path == "lost":
+            broker.sessions.link_lost(broker.tree_links[2])
+            assert len(broker.take(wire.Stop)) == 1
+            broker.sessions.link_lost(broker.tree_links[1])
+        (_, stop), _ = broker.take(wire.Stop)
+        broker.run(0.24)
+        assert not broker.take(wire.Ready)
+        if answers:
+            answer(broker, stop, event(first), last=False)
+        broker.run(0.02)
+        assert broker.take(wire.Ready) == ([] if answers else [(DEVICE, wire.Ready(True))])
 
 
 def test_the_events_of_each_late_answer_are_marked():
@@ -301,7 +322,7 @@ def test_each_adopted_session_is_announced_only_until_its_device_has_come():
         broker.from_broker(1, stop)
         assert [(handed.status, handed.serial) for _, handed in broker.take(wire.Handed)] == [("adopted", 2)]
         broker.from_device(wire.Attach(sequence, 52, TOKEN, ((2, 77, 0),), ()))
-        broker.from_device(wire.MoveIn(0))
+        broker.from_device(wire.MoveIn(0, 0))
         assert broker.take(wire.Settled) == [(DEVICE, wire.Settled(2, 77))]
         assert broker.handed_out() == [sequence]
         broker.from_broker(1, stop._replace(attach_sequence=53))

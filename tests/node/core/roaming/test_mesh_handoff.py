@@ -29,6 +29,16 @@ def test_a_device_gets_each_event_once_across_a_move(strategy, missed, config):
     assert not world.sim.brokers[0].routing.table
 
 
+def test_a_device_waits_for_its_crashed_broker_only_as_long_as_a_search_takes():
+    world = world_with_device(strategy="shortest_path", delay=0.002)
+    for previous, new in [(0, 1), (1, 2)]:
+        world.crash(previous)
+        world.hear(DEVICE, [new])
+        world.run(8)
+        admitted = last_record(world, "device_admitted")
+        assert (admitted["broker"], admitted["seconds"]) == (new, pytest.approx(0.3, abs=0.02))
+
+
 def test_buffered_events_wait_for_the_recovery_budget_of_the_previous_broker():
     world = world_with_device(strategy="shortest_path", delay=0.002)
     events = []

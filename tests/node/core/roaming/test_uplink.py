@@ -34,7 +34,7 @@ class Host(IdealChannels):
         self.uplink.close()
         self.link = self.link._replace(link_token=self.link.link_token + 1)
         self.open(self.link, self.uplink)
-        self.uplink.open(self.link)
+        self.uplink.open(self.link, served_at=0.0)
 
     def wanted(self, after=0.0):
         """Wait, and return the filters that have been requested since the last call."""
