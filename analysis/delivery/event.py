@@ -71,6 +71,14 @@ class Event:
             self._named[kind] = list(map(_RECORD_TYPES[kind]._make, self._plain[kind]))
         return self._named[kind]
 
+    def nodes(self, *kinds: str) -> set[int]:
+        """Return the hosts that wrote a record of one of these kinds."""
+        nodes = set()
+        for kind in kinds:
+            for record in self.records(kind):
+                nodes.add(record.node)
+        return nodes
+
 
 class PublishedEvent(Event):
     """An event whose publication was recorded. If it was recorded twice, the first counts."""
@@ -88,17 +96,24 @@ class PublishedEvent(Event):
         self.payload = first.bytes
         self.expires: float = self.published + (first.lifetime or math.inf)  # s
         self.area = destination(self.attributes)
-        limits = [item["value"].get("n") for item in self.attributes if item["name"] == "@max_hops"]
-        self.max_hops: float | None = limits[0] if limits else None
+        self.max_hops: float | None = self._attribute("@max_hops").get("n")
+
+    def _attribute(self, name: str) -> Mapping[str, Any]:
+        """Return an attribute's value by its type, in which all other types are None. Empty if it is absent."""
+        for item in self.attributes:
+            if item["name"] == name:
+                return dict(item["value"])
+        return {}
 
     @property
     def kind(self) -> str | None:
         """The attribute `kind` as text, or None."""
-        fields: dict[str, Any] = next((item["value"] for item in self.attributes if item["name"] == "kind"), {})
-        value = next((value for value in fields.values() if value is not None), None)
-        if value is None or isinstance(value, str):
-            return value
-        return str(value).lower().removesuffix(".0")  # tables store all numbers as floats
+        for value in self._attribute("kind").values():
+            if isinstance(value, str):
+                return value
+            if value is not None:
+                return str(value).lower().removesuffix(".0")  # tables store all numbers as floats
+        return None
 
 
 def event_columns(table: pa.Table, kind: str) -> pa.Table:

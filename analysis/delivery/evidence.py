@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 type LinkEnd = tuple[int, str]  # host and link
 # These kinds of record show that a host had the event.
 _SIGHTINGS = ("published", "forwarded", "event_received", "duplicate", "event_dropped", "event_withheld")
+_DELIVERIES = ("delivered", "undelivered", "delivery_withheld")
 
 
 class EventTrace:
@@ -30,12 +31,12 @@ class EventTrace:
     def __init__(self, event: Event, fetched_by: Collection[int] = ()) -> None:
         """`fetched_by` holds the hosts that may have fetched the event from the publisher's log."""
         # The delivery of a recovered or carried event does not show progress through the tree.
-        recovered = set(fetched_by)
-        for kind in ("event_recovered", "event_carried"):
-            recovered.update(record.node for record in event.records(kind))
-        sightings = [(record.t, record.node) for kind in _SIGHTINGS for record in event.records(kind)]
-        for kind in ("delivered", "undelivered", "delivery_withheld"):
-            sightings += [(record.t, record.node) for record in event.records(kind) if record.node not in recovered]
+        recovered = event.nodes("event_recovered", "event_carried").union(fetched_by)
+        sightings = []
+        for kind in (*_SIGHTINGS, *_DELIVERIES):
+            for record in event.records(kind):
+                if kind in _SIGHTINGS or record.node not in recovered:
+                    sightings.append((record.t, record.node))
 
         # Each table is filled from the latest record to the earliest, which thus remains.
         self.seen: dict[int, float] = {host: t for t, host in sorted(sightings, reverse=True)}
@@ -57,7 +58,8 @@ class EventTrace:
         for index, (near, far, link) in enumerate(path):
             _, reason = self.dropped.get((near, link), (math.nan, ""))
             # A host may overhear an event that was dropped on the way to it. It then delivers but does not forward it.
-            if far not in self.seen or (reason == "congestion" and all(host != far for host, _ in self.queued)):
+            only_overheard = reason == "congestion" and all(host != far for host, _ in self.queued)
+            if far not in self.seen or only_overheard:
                 return path[index:]
         return []
 
@@ -119,9 +121,13 @@ def collect_evidence(
     links = intervals.tree_links
     if attachments is not None:
         links = pd.concat([links, roaming.as_links(attachments)], ignore_index=True)
-    log_ends = dict.fromkeys(run.missing_hosts, -math.inf) | uptime.truncated_logs(
-        run, records, intervals.uptime, truncated
-    )
+    log_ends = {}
+    if not run.treeless:  # Without beacons, a host may have nothing to record.
+        log_ends = dict.fromkeys(run.missing_hosts, -math.inf)
+        log_ends |= uptime.truncated_logs(run, records, intervals.uptime, truncated)
+    rejections = {}
+    for hosts, rows in tables["event_rejected"].groupby(["node", "received_from"]):
+        rejections[hosts] = Rejections(frozenset(rows["event"]), sorted(rows["t"]))
     return Evidence(
         forest=Forest(links, intervals.tree_ends),
         tree_states=TreeStates(tables["tree_state"]),
@@ -129,16 +135,13 @@ def collect_evidence(
         opened=dict(sorted(iter_rows(intervals.tree_links, "link", "up"), reverse=True)),
         closed=_first_times(tables["link_lost"]),
         withheld=_withheld(tables),
-        log_ends={} if run.treeless else log_ends,  # without beacons, a host may have nothing to record
+        log_ends=log_ends,
         radio_overflows={} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict(),
         congestion=find_congestion(records, uptime.traffic_interval(run)),
         middleware=run.middleware,
         carries=run.scenario.get("node", {}).get("carry", "none") != "none",
         uses_tables=not floods(run.scenario.get("node", {})),
-        rejections={
-            hosts: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
-            for hosts, rows in tables["event_rejected"].groupby(["node", "received_from"])
-        },
+        rejections=rejections,
         progress=_progress(records.sums["last_forwarded"], ["node", "from"]),
         onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
         catches_up=run.scenario.get("workload", {}).get("catch_up", False),
@@ -161,7 +164,10 @@ def _withheld(tables: Tables) -> dict[LinkEnd, tuple[float, float]]:
     """Return the interval from the opening of each activated link until its host had sent all subscriptions."""
     opened = _first_times(tables["link_gained"])
     released = _first_times(tables["link_lost"]) | _first_times(tables["subscriptions_released"])
-    return {
-        (host, link): (opened.get((host, link), t), released.get((host, link), math.inf) if held else t)
-        for t, host, link, held in iter_rows(tables["link_activated"], "t", "node", "link", "held_filters")
-    }
+    withheld = {}
+    for t, host, link, held in iter_rows(tables["link_activated"], "t", "node", "link", "held_filters"):
+        until = t
+        if held:
+            until = released.get((host, link), math.inf)
+        withheld[host, link] = opened.get((host, link), t), until
+    return withheld

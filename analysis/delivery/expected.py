@@ -94,27 +94,28 @@ class Subscribers:
         expected = []
         for client in self._clients:
             down = not self._uptime.was_up(client[0], start, end)
-            if self.is_subscribed(client, start, end) or (
-                down and _covers(self._requested.get(client, []), start, end)
-            ):
+            wanted_while_down = down and _covers(self._requested.get(client, []), start, end)
+            if wanted_while_down or self.is_subscribed(client, start, end):
                 expected.append((client, down))
         return expected
 
     def joining(self, after: float) -> list[tuple[Client, float]]:
         """Return the clients that had not asked for the event at this time, each with its next subscription, or inf."""
-        return [
-            (client, min(intervals.next_start(after) for intervals in sets))
-            for client, sets in sorted(self._registered.items())
-            if not _covers(self._requested.get(client, sets), after, after)
-        ]
+        joining = []
+        for client, sets in sorted(self._registered.items()):
+            if not _covers(self._requested.get(client, sets), after, after):
+                subscribed = min(intervals.next_start(after) for intervals in sets)
+                joining.append((client, subscribed))
+        return joining
 
     def leaving(self, at: float, end: float) -> list[Client]:
         """Return the clients that were subscribed at `at`, but withdrew before `end` while their host stayed up."""
-        return [
-            client
-            for client, sets in self._registered.items()
-            if not _covers(sets, at, end) and _covers(sets, at, at) and self._uptime.was_up(client[0], at, end)
-        ]
+        leaving = []
+        for client, sets in self._registered.items():
+            withdrew = not _covers(sets, at, end) and _covers(sets, at, at)
+            if withdrew and self._uptime.was_up(client[0], at, end):
+                leaving.append(client)
+        return leaving
 
     def hosts(self, at: float) -> set[int]:
         """Return the hosts, up or down, with a client that wanted the event at `at`."""

@@ -7,14 +7,16 @@ If the records do not decide, the cause is `unknown`.
 
 import math
 from bisect import bisect_left
-from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
+
+import numpy as np
 
 from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME, REASONS, SUBSCRIBER_DOWN, withheld_by
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
-from roamcast.analysis.delivery.mesh import MIN_AIRTIME, FailedHop, MeshTrace
+from roamcast.analysis.delivery.mesh import MIN_AIRTIME, NO_HOP, FailedHop, MeshTrace
+from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.routing import TableHop
 from roamcast.node.schema import messages
 
@@ -47,12 +49,7 @@ EVICTIONS = {
 }
 WEAK_REASONS = ("stale_route", "radio", "unknown")  # a fault or a client's move explains these better
 QUEUEING_REASONS = ("overflow", "radio", "late", "unknown")  # can result from a backlog in a node
-TIMEOUT_REASONS = (
-    "link_broke",
-    "tree_repair",
-    "separate_trees",
-    "stale_route",
-)  # can also result from delayed control messages
+TIMEOUT_REASONS = ("link_broke", "tree_repair", "separate_trees", "stale_route")  # or from delayed control messages
 
 SLOW_CLIENT = "overflow", "the client read too slowly, and its node had no room for the event"
 CLIENT_MOVED = "handoff", "the client moved before the deadline"
@@ -69,6 +66,7 @@ LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
 DETOUR = "not_forwarded", "it reached its own hop limit, because its path on the tree is longer"
 NO_CONTACT = "link_broke", "sent over a link whose radio was gone"
+VANISHED = "unknown", "it was sent over the last link and not dropped, and the subscriber's host has no record of it"
 
 TRANSIT = 0.1  # s in which an undisturbed event arrives
 PROPAGATION_TIME = 2.0  # s within which a new link carries its subscriptions, or is closed
@@ -101,11 +99,10 @@ class LossClassifier:
         self._event = event
         self._filters = filters
         self._transmissions = transmissions
-        fetched_by = {
-            delivery.node
-            for delivery in event.records("delivered")
-            if delivery.recovered and evidence.is_durable(delivery.client)
-        }
+        fetched_by = set()
+        for delivery in event.records("delivered"):
+            if delivery.recovered and evidence.is_durable(delivery.client):
+                fetched_by.add(delivery.node)
         self._trace = EventTrace(event, fetched_by)
         self._deadline = min(state.config.due(due), event.expires)
         self._for_late_subscriber = due > event.published
@@ -122,30 +119,41 @@ class LossClassifier:
             return *absence, None, None
         path = self._tree_path(host)
         by_broadcast = self._by_broadcast(host, path)
-        remaining = self._trace.remaining(path) if path and not by_broadcast else []
-        hop: FailedHop = (remaining[0].near, remaining[0].far) if remaining else (None, None)
+        remaining = []
+        if path and not by_broadcast:
+            remaining = self._trace.remaining(path)
+        hop = NO_HOP
+        if remaining:
+            hop = remaining[0].near, remaining[0].far
+
+        # First come the causes that hold whichever way the event took.
         cause = (
             self._at_endpoints(client, bound, source_down)
             or self._rejected(host, remaining, by_broadcast)
-            or self._withheld(host, None if by_broadcast else path)
+            or self._withheld(host, path, by_broadcast)
             or self._in_store(bound)
             or self._detached(host)
             or self._disconnected(host, bound, needs_tree=path is None and not by_broadcast)
+            or self._in_middleware()
         )
-        if cause is None and self._evidence.middleware:
-            cause = "unknown", f"{self._evidence.middleware} does not record the paths of events"
-        elif cause is None and by_broadcast:
-            cause, hop = self._without_tree(host)
+
+        # Otherwise the event's last hop decides.
+        if cause is None:
+            if by_broadcast:
+                cause, hop = self._without_tree(host)
+            elif path is None:
+                cause = self._tree_split(host)
+            else:
+                cause = self._on_path(host, remaining)
             cause = self._moved(host, remaining, cause) or cause
-        elif cause is None:
-            cause = self._tree_split(host) if path is None else self._on_path(host, remaining)
-            cause = self._moved(host, remaining, cause) or cause
+
+        # That cause may be a mere symptom of one of these.
         cause = self._not_subscribed_again(client, cause) or cause
         cause = self._held(client, remaining, cause) or cause
         cause = self._corrupted(client, remaining, cause) or cause
         cause = self._on_air(*hop, cause) or cause
-        reason, detail = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
-        return reason, detail, *hop
+        cause = self._congested(host, bound, remaining[:1] or path or [], cause) or cause
+        return *cause, *hop
 
     def _tree_path(self, host: int) -> list[Hop] | None:
         """Return the path from the publisher, or else from the nearest host at which a broadcast entered the tree."""
@@ -165,7 +173,8 @@ class LossClassifier:
         if path is None:
             hosts = self._evidence.forest.fragments(host, host, self._event.published)
             return self._was_broadcast and any(map(self._broadcasts, hosts))
-        return any(self._broadcasts(near) and self._broadcasts(far) for near, far, _ in self._trace.remaining(path)[:1])
+        remaining = self._trace.remaining(path)
+        return bool(remaining) and self._broadcasts(remaining[0].near) and self._broadcasts(remaining[0].far)
 
     def _broadcasts(self, host: int) -> bool:
         return self._evidence.broadcast_times.overlap(host, self._event.published, self._deadline)
@@ -184,23 +193,28 @@ class LossClassifier:
             return None
         if not self._was_up(host, published, published):
             return SUBSCRIBER_AWAY
-        arrival = self._deadline if self._config.radio_known and bound is None else (bound or published) + TRANSIT
-        return None if self._was_up(host, published, min(arrival, self._deadline)) else SUBSCRIBER_FELL
+        arrival = self._deadline
+        if bound is not None or not self._config.radio_known:
+            arrival = min((bound or published) + TRANSIT, self._deadline)
+        if not self._was_up(host, published, arrival):
+            return SUBSCRIBER_FELL
+        return None
 
     def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
         if self._config.radio_known and bound is None:
             if self._state.devices and self._arrivals_with_all_relays[client[0]] < math.inf:
                 return THROUGH_CLIENT
-            expired = self._deadline == self._event.expires
-            return "partitioned", NO_PATH_IN_LIFETIME if expired else "no path before the deadline"
+            if self._deadline == self._event.expires:
+                return "partitioned", NO_PATH_IN_LIFETIME
+            return "partitioned", "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
         if deliveries := self._event.deliveries.get(client):
-            recovered = deliveries[0].recovered
             if self._evidence.middleware:
                 return "late", REASONS["late"]
-            how = "by a backfill, a recovery or a handoff" if recovered else "in its publisher's order"
-            return "late", f"delivered after the deadline, {how}"
+            if deliveries[0].recovered:
+                return "late", "delivered after the deadline, by a backfill, a recovery or a handoff"
+            return "late", "delivered after the deadline, in its publisher's order"
         if client in self._trace.slow_clients:
             return SLOW_CLIENT
         for record in self._event.records("delivery_withheld"):
@@ -213,32 +227,40 @@ class LossClassifier:
     def _rejected(self, host: int, remaining: list[Hop], by_broadcast: bool) -> Cause | None:
         """The sender must have had the real event, since anybody can forge one with the same id."""
         trace = self._trace
-        rejections = self._evidence.rejections
-        if not by_broadcast:
-            hops = [(hop.far, hop.near) for hop in remaining[:1] if (hop.far, hop.near) in rejections]
-        elif self._only_at_source:
-            hops = [(receiver, sender) for receiver, sender in rejections if sender == self._event.source]
-        else:
-            hops = [(receiver, sender) for receiver, sender in rejections if receiver == host]
-        candidates = [(rejections[hop], trace.seen[hop[1]]) for hop in hops if hop[1] in trace.seen]
-        if any(self._event.id in rejected.events for rejected, _ in candidates):
-            return "rejected", REASONS["rejected"]
-        if remaining and ((end := (remaining[0].near, remaining[0].link)) not in trace.queued or end in trace.dropped):
-            return None
+        candidates = []  # the rejections on a hop that the event needed, each with the time at which its sender had it
+        for (receiver, sender), rejected in self._evidence.rejections.items():
+            if not by_broadcast:
+                is_needed = bool(remaining) and (sender, receiver) == remaining[0][:2]
+            elif self._only_at_source:
+                is_needed = sender == self._event.source
+            else:
+                is_needed = receiver == host
+            if not is_needed or sender not in trace.seen:
+                continue
+            if self._event.id in rejected.events:
+                return "rejected", REASONS["rejected"]
+            candidates.append((rejected, trace.seen[sender]))
+
+        # These records are limited in rate, so those of other events count too if this one was sent.
+        if remaining:
+            end = remaining[0].near, remaining[0].link
+            if end not in trace.queued or end in trace.dropped:
+                return None
         for rejected, seen in candidates:
             index = bisect_left(rejected.times, seen - REJECTION_INTERVAL)
             if index < len(rejected.times) and rejected.times[index] <= seen + REJECTION_INTERVAL:
                 return "rejected", "the next host was dropping events from the same neighbor for their signatures"
         return None
 
-    def _withheld(self, host: int, path: list[Hop] | None) -> Cause | None:
+    def _withheld(self, host: int, path: list[Hop] | None, by_broadcast: bool) -> Cause | None:
         """Blame selfish hosts if one lay on the tree's `path`, or if no radio path avoided them."""
         selfish = self._selfish_holders
         if not selfish or host in self._trace.seen:
             return None
-        if on_path := [hop.near for hop in path or () if hop.near in selfish]:
-            return withheld_by(on_path[:1])
-        if self._config.radio_known and not self._reachable_without_selfish[host]:
+        for hop in path or ():
+            if hop.near in selfish and not by_broadcast:
+                return withheld_by([hop.near])
+        if self._config.radio_known and self._arrivals_without_selfish[host] == math.inf:
             return withheld_by(selfish)
         return None
 
@@ -263,18 +285,27 @@ class LossClassifier:
             return "no_end_to_end_path", "hosts connected only over a one-way link, which a tree cannot use"
         return None
 
+    def _in_middleware(self) -> Cause | None:
+        if self._evidence.middleware:
+            return "unknown", f"{self._evidence.middleware} does not record the paths of events"
+        return None
+
     def _not_subscribed_again(self, client: Client, cause: Cause) -> Cause | None:
         """After a restart, a client wants its events before its node knows of that."""
         if cause[0] not in WEAK_REASONS or self._for_late_subscriber:
             return None
         published = self._event.published
         subscribers = self._state.subscriptions.subscribers(self._filters)
-        return None if subscribers.is_subscribed(client, published, published) else NOT_SUBSCRIBED_AGAIN
+        if not subscribers.is_subscribed(client, published, published):
+            return NOT_SUBSCRIBED_AGAIN
+        return None
 
     def _held(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A held event leaves no record, so at a leaf of the tree it looks like a loss on the last link."""
         may_have_arrived = cause == NOT_DELIVERED or (cause[0] == "radio" and len(remaining) == 1)
-        return HELD if may_have_arrived and self._evidence.is_durable(client[1]) else None
+        if may_have_arrived and self._evidence.is_durable(client[1]):
+            return HELD
+        return None
 
     def _corrupted(self, client: Client, remaining: list[Hop], cause: Cause) -> Cause | None:
         """A host without a route records nothing, so the tables of the whole remaining path are searched."""
@@ -282,13 +313,17 @@ class LossClassifier:
         seen = self._trace.seen
         if missing is None or (cause[0] not in WEAK_REASONS and cause not in (CLIENT_MOVED, BROKER_KEPT)):
             return None
-        hops = [
-            TableHop(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else TableHop(hop.near, hop.link)
-            for hop in remaining
-        ]
+        hops = []
+        for near, far, link in remaining:
+            if link.startswith("@"):
+                hops.append(TableHop(near, client=f"@{far}"))
+            else:
+                hops.append(TableHop(near, link))
         hops.append(TableHop(client[0], client=client[1]))
         at = seen.get(hops[0].node, min(seen.values()))
-        return ("corrupted", REASONS["corrupted"]) if missing.blocks(self._filters, hops, at) else None
+        if missing.blocks(self._filters, hops, at):
+            return "corrupted", REASONS["corrupted"]
+        return None
 
     def _on_air(self, near: int | None, far: int | None, cause: Cause) -> Cause | None:
         """Say why the last frame over the failed hop was lost, if the world has recorded that."""
@@ -298,13 +333,19 @@ class LossClassifier:
             if host == near and (recipients is None or far in recipients) and reason in RADIO_DROPS:
                 return RADIO_DROPS[reason]
         for sent in reversed(self._frames):
-            outcome = sent.outcome_at(far) if sent.sender == near else None
-            if sent.start > self._deadline or outcome is None or (outcome == "received" and sent.is_fragment):
+            if sent.sender != near or sent.start > self._deadline:
                 continue
-            if outcome == "collided":
-                other = "its own frame" if sent.interferers[far] == far else f"a frame of host {sent.interferers[far]}"
-                return "radio", f"the frame of host {near} collided at host {far} with {other}"
-            return ("radio", f"the frame of host {near} faded before host {far}") if outcome == "faded" else None
+            outcome = sent.outcome_at(far)
+            if outcome is None or (outcome == "received" and sent.is_fragment):
+                continue
+            if outcome == "faded":
+                return "radio", f"the frame of host {near} faded before host {far}"
+            if outcome != "collided":
+                break
+            other = f"a frame of host {sent.interferers[far]}"
+            if sent.interferers[far] == far:
+                other = "its own frame"
+            return "radio", f"the frame of host {near} collided at host {far} with {other}"
         return None
 
     def _congested(self, host: int, bound: float | None, hops: list[Hop], cause: Cause) -> Cause | None:
@@ -312,32 +353,36 @@ class LossClassifier:
 
         `hops` is the hop at which the event ended, or the whole path of a late event, or empty if there was no path.
         """
-        (reason, detail) = cause
-        trace = self._trace
+        reason, detail = cause
         start = self._event.published
         if reason not in QUEUEING_REASONS + TIMEOUT_REASONS or cause == SLOW_CLIENT:
             return None
         if self._config.radio_known and bound != start:
             return None
-        drops = [trace.dropped[near, link] for near, _, link in hops if (near, link) in trace.dropped]
+        drops = [self._trace.dropped[near, link] for near, _, link in hops if (near, link) in self._trace.dropped]
+        end = start  # of the event's way over these hops
         if drops:
-            end = min(min(drops)[0], self._deadline)
+            first_dropped, _ = min(drops)
+            end = min(first_dropped, self._deadline)
         elif reason == "late" or (hops and self._config.retransmits and reason in QUEUEING_REASONS):
             end = self._deadline  # the event was still in transit
-        else:
-            end = trace.seen.get(hops[0].near, start) if hops else start
-        if any(self._out_of_range(near, far, end) or not self._was_up(far, start, end) for near, far, _ in hops):
-            return None
+        elif hops:
+            end = self._trace.seen.get(hops[0].near, start)
+        senders = set()
+        receivers = set()
+        for near, far, _ in hops:
+            if self._out_of_range(near, far, end) or not self._was_up(far, start, end):
+                return None
+            senders.add(near)
+            receivers.add(far)
         if any(dropped_for == "congestion" for _, dropped_for in drops):
             return DROPS["congestion"]
-        hosts = {node for hop in hops for node in hop[:2]} or self._evidence.forest.fragments(
-            self._event.source, host, start
-        )
+        hosts = senders | receivers or self._evidence.forest.fragments(self._event.source, host, start)
         radios, nodes = self._evidence.congestion
         if radios.overlap(hosts, start, end):
             return "congestion", f"the channel was full: {detail}"
         # A node's queue also grows behind a dead link, so it is no evidence about the tree.
-        if reason in QUEUEING_REASONS and nodes.overlap((hop.near for hop in hops), start, end):
+        if reason in QUEUEING_REASONS and nodes.overlap(senders, start, end):
             return "congestion", f"a node had a backlog: {detail}"
         return None
 
@@ -347,12 +392,14 @@ class LossClassifier:
         source = self._event.source
         published = self._event.published
         if self._only_at_source and self._radio_overflowed(source, published):
-            return ("overflow", "the publisher's radio had a full queue"), (None, None)
+            return ("overflow", "the publisher's radio had a full queue"), NO_HOP
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
-            return HOLDER_DOWN, (None, None)
+            return HOLDER_DOWN, NO_HOP
         broker = self._broker_of(host)
         if broker in self._trace.seen:
-            return BROKER_KEPT if broker != host else NOT_DELIVERED, (None, None)
+            if broker == host:
+                return NOT_DELIVERED, NO_HOP
+            return BROKER_KEPT, NO_HOP
         cause, hop = self._mesh.cause(broker)
         if cause[0] == "radio" and hop[1] is not None and self._was_alone_on_tree(hop[1]):
             return NOT_LISTENING, hop
@@ -376,8 +423,10 @@ class LossClassifier:
             return host
         forest = self._evidence.forest
         at = self._event.published
-        path = forest.path(host, min(forest.fragments(host, host, at) - self._state.devices, default=host), at)
-        return path[0].far if path else host
+        brokers = forest.fragments(host, host, at) - self._state.devices
+        if path := forest.path(host, min(brokers, default=host), at):
+            return path[0].far
+        return host
 
     @cached_property
     def _mesh(self) -> MeshTrace:
@@ -440,9 +489,8 @@ class LossClassifier:
         near, far, link = remaining[0]
         queued = self._trace.queued.get((near, link))
         dropped, reason = self._trace.dropped.get((near, link), (math.nan, ""))
-        if reason in ("link_lost", "congestion") and not self._was_up(
-            far, dropped if queued is None else queued, dropped
-        ):
+        held_since = self._trace.queued.get((near, link), dropped)
+        if reason in ("link_lost", "congestion") and not self._was_up(far, held_since, dropped):
             return NEXT_HOST_DOWN
         if reason == "congestion" and self._out_of_range(near, far, dropped):
             return NO_CONTACT
@@ -486,10 +534,7 @@ class LossClassifier:
                 return "radio", "it waited for a link that still carried older events after the deadline"
             return "unknown", "it waited behind older events, and no record shows whether it crossed the link"
         if self._closed(near, link) <= self._deadline:
-            return (
-                "unknown",
-                "it was sent over the last link and not dropped, and the subscriber's host has no record of it",
-            )
+            return VANISHED
         return "radio", "sent over the last link, but did not arrive in time"
 
     def _not_forwarded(self, remaining: list[Hop], queued: float) -> Cause:
@@ -520,29 +565,29 @@ class LossClassifier:
         converged = newest_link <= sent - PROPAGATION_TIME and not self._subscriptions_withheld(remaining, sent)
         if far == host or converged or not self._evidence.uses_tables:
             return "radio", "sent once over a link, and not seen beyond it"
-        return (
-            "unknown",
-            "sent once over a link: lost in the air, or the host there had no route for it yet",
-        )
+        return "unknown", "sent once over a link: lost in the air, or the host there had no route for it yet"
 
     # Queries
+
+    def _arrivals(self, radio: ContactGraph, leaves: frozenset[int]) -> np.ndarray:
+        """Return the earliest arrival (s) at each host by the deadline, or inf, if the `leaves` relay nothing."""
+        return radio.earliest_arrivals(self._event.source, self._event.published, self._deadline, leaves).time
+
+    @cached_property
+    def _arrivals_with_all_relays(self) -> np.ndarray:
+        return self._arrivals(self._state.radio, frozenset())
+
+    @cached_property
+    def _arrivals_without_selfish(self) -> np.ndarray:
+        return self._arrivals(self._state.radio, self._state.devices | self._selfish_holders)
 
     @cached_property
     def _behind_weak_links(self) -> set[int]:
         """The hosts that the event could not have reached by its deadline without a weak link."""
         if self._state.strong_radio is None:
             return set()
-        event = self._event
-        arrivals = self._state.strong_radio.earliest_arrivals(
-            event.source, event.published, self._deadline, self._state.devices
-        )
-        return {host for host, time in enumerate(arrivals.time) if time == math.inf}
-
-    @cached_property
-    def _arrivals_with_all_relays(self) -> Sequence[float]:
-        """By host, the earliest arrival (s) if roaming clients were relays too."""
-        event = self._event
-        return list(self._state.radio.earliest_arrivals(event.source, event.published, self._deadline).time)
+        arrivals = self._arrivals(self._state.strong_radio, self._state.devices)
+        return set(np.flatnonzero(np.isinf(arrivals)).tolist())
 
     @cached_property
     def _selfish_holders(self) -> set[int]:
@@ -550,18 +595,10 @@ class LossClassifier:
 
         They need not have recorded this event, because withholding an earlier one may have kept a route from forming.
         """
-        if not (holders := self._trace.seen.keys() & self._evidence.selfish_hosts):
-            return holders
-        senders = {record.node for kind in ("forwarded", "event_sent") for record in self._event.records(kind)}
-        return holders - senders - {self._event.source}
-
-    @cached_property
-    def _reachable_without_selfish(self) -> list[bool]:
-        """By host, whether the event could have arrived by its deadline without the hosts that withheld it."""
-        event = self._event
-        leaves = self._selfish_holders | self._state.devices
-        arrivals = self._state.radio.earliest_arrivals(event.source, event.published, self._deadline, leaves)
-        return [time < math.inf for time in arrivals.time]
+        holders = self._trace.seen.keys() & self._evidence.selfish_hosts
+        if holders:
+            holders -= self._event.nodes("forwarded", "event_sent")
+        return holders - {self._event.source}
 
     @cached_property
     def _frames(self) -> list[Transmission]:
@@ -588,5 +625,8 @@ class LossClassifier:
         return any(host in hosts and end <= at for host, end in self._evidence.log_ends.items())
 
     def _subscriptions_withheld(self, hops: list[Hop], at: float) -> bool:
-        intervals = (self._evidence.withheld.get((hop.far, hop.link)) for hop in hops)
-        return any(start <= at <= end for start, end in filter(None, intervals))
+        for _, far, link in hops:
+            start, end = self._evidence.withheld.get((far, link), (math.inf, math.inf))
+            if start <= at <= end:
+                return True
+        return False

@@ -5,7 +5,7 @@ time of publication. A failed transmission matters only if it went into that reg
 """
 
 from collections import defaultdict
-from collections.abc import Set
+from collections.abc import Iterable, Set
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.definitions.reasons import withheld_by
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 MIN_AIRTIME = 1e-6  # s; the resolution of records. A fault in the instant of sending still hits the frame.
 type FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes
 type Finding = tuple[tuple[str, str], FailedHop]  # `reason` and `detail`, and the hop
+NO_HOP: FailedHop = None, None
 
 
 class MeshTrace:
@@ -41,19 +42,16 @@ class MeshTrace:
             return finding
         region = self._region(broker)
         if self._unrecorded and (not self._state.config.radio_known or not self._unrecorded.isdisjoint(region)):
-            return ("unknown", "records of a host on its way are missing"), (None, None)
+            return ("unknown", "records of a host on its way are missing"), NO_HOP
         if self._selfish:
-            beside = {sender for host in region for sender in self._hears[host]} & self._selfish
+            beside = self._heard_by(region) & self._selfish
             if beside or not self._state.config.radio_known:
                 withheld = withheld_by(beside or self._selfish), self._nearest_hop(beside, region)
                 return self._failure(region, "a host on the way") or withheld
         if self._sent and not self._state.config.radio_known:
             if self._holders <= {record.node for record in self._sent if record.recipient is None}:
-                return ("radio", "every host that had the event broadcast it"), (None, None)
-            return ("unknown", "without the radio's links, a lost frame looks like the strategy's decision"), (
-                None,
-                None,
-            )
+                return ("radio", "every host that had the event broadcast it"), NO_HOP
+            return ("unknown", "without the radio's links, a lost frame looks like the strategy's decision"), NO_HOP
         nearest = self._nearest_hop(self._holders, region)
         failure = self._failure(region, "a host on the way")
         if failure and (nearest[1] != broker or self._followed_one_route()):
@@ -72,7 +70,10 @@ class MeshTrace:
         """Explain a route that ended at a host which was down or out of range, and which is thus in no region."""
         strays = {recipient for _, _, recipient in self._sent if recipient is not None} - self._holders
         finding = self._failure(sorted(strays), "a host on its route", broadcasts=False)
-        return finding if finding and finding[0][0] != "radio" else None
+        if finding is None:
+            return None
+        (reason, _), _ = finding
+        return None if reason == "radio" else finding
 
     def _followed_one_route(self) -> bool:
         """Return whether each sender had one recipient. Such a route may pass the subscriber before it turns back."""
@@ -81,17 +82,25 @@ class MeshTrace:
 
     def _region(self, broker: int) -> list[int]:
         """Return the hosts of the broker's region, the nearest first."""
-        region = [broker]
+        region = []
         frontier = {broker}
-        while frontier := {sender for host in frontier for sender in self._hears[host]}.difference(
-            region, self._holders
-        ):
+        while frontier:
             region += sorted(frontier)
+            frontier = self._heard_by(frontier).difference(region, self._holders)
         return region
+
+    def _heard_by(self, hosts: Iterable[int]) -> set[int]:
+        senders = set()
+        for host in hosts:
+            senders |= self._hears[host]
+        return senders
 
     def _nearest_hop(self, holders: Set[int], region: list[int]) -> FailedHop:
         """Return the link from one of these holders into the region that ends nearest to the subscriber."""
-        return next(((min(near), far) for far in region if (near := self._hears[far] & holders)), (None, None))
+        for far in region:
+            if senders := self._hears[far] & holders:
+                return min(senders), far
+        return NO_HOP
 
     def _failure(self, hosts: list[int], description: str, broadcasts: bool = True) -> Finding | None:
         """Explain the first transmission to one of these hosts, none of which received it."""

@@ -6,11 +6,11 @@ benefit of the doubt, and so do the messages that led to it.
 """
 
 from collections.abc import Iterable
-from functools import lru_cache
 
 from roamcast.analysis.delivery.event import Event, PublishedEvent
 from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.network.forest import other_end
 
 type Message = tuple[int, str]  # sender and link
 
@@ -30,7 +30,7 @@ def interested_brokers(state: NetworkState, event: Event, subscribers: Subscribe
         brokers.update([attachment.broker for attachment in attachments] or [delivery.node])
         sessions = state.sessions.during(delivery.node, delivery.published, delivery.t)
         brokers.update(session.broker for session in sessions)
-    brokers.update(record.node for record in event.records("buffer_dropped"))
+    brokers |= event.nodes("buffer_dropped")
     # No record names the events that are still buffered when a broker crashes or the run ends.
     if subscribers is not None and isinstance(event, PublishedEvent):
         for host in subscribers.hosts(event.published) | state.unrecorded_nodes:
@@ -54,10 +54,13 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
         if not record.late:
             routed.update(messages)
         if record.from_ and messages:
-            relayed.add(_incoming(record.node, record.from_))
+            relayed.add((other_end(record.from_, record.node), record.from_))
     relayed &= sent
 
-    duplicates = {_incoming(record.node, record.link) for record in event.records("duplicate") if record.link}
+    duplicates: set[Message] = set()
+    for _, receiver, link in event.records("duplicate"):
+        if link:
+            duplicates.add((other_end(link, receiver), link))
     dropped = {(record.node, record.link) for record in event.records("event_dropped")}
     # A sender also drops an event that has arrived, if the acknowledgement is missing.
     lost = (sent & dropped) - relayed - duplicates
@@ -67,7 +70,7 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
     # before any backfill, which reaches such a host only after its restart.
     candidates = sorted(lost)
     candidates += sorted(arrived, key=lambda message: (message in routed, message in relayed, message))
-    first_message = {_other_end(*message): message for message in candidates}  # by receiver
+    first_message = {other_end(link, sender): (sender, link) for sender, link in candidates}  # by receiver
     first_message.pop(event.source, None)
 
     useful = set(lost)
@@ -79,15 +82,3 @@ def count_messages(event: Event, interested: Iterable[int]) -> tuple[int, int]:
             useful.add(message)
             host, _ = message
     return len(routed), len(routed - useful)
-
-
-def _incoming(receiver: int, link: str) -> Message:
-    """Return the message that a host received over a link."""
-    return _other_end(receiver, link), link
-
-
-@lru_cache(maxsize=4096)  # events that are close in time use the same links
-def _other_end(host: int, link: str) -> int:
-    """A link's id is "low-high.nonce"."""
-    low, high = map(int, link.partition(".")[0].split("-"))
-    return high if host == low else low

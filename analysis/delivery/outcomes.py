@@ -99,8 +99,7 @@ class EventTotals:
         return total
 
     def add_sequence(self, incarnation: tuple[int, int], sequence: SequenceCounts) -> None:
-        previous = self.sequences.get(incarnation)
-        self.sequences[incarnation] = sequence if previous is None else previous.plus(sequence)
+        self.sequences[incarnation] = self.sequences.get(incarnation, SequenceCounts()).plus(sequence)
 
     def add_arrivals(self, row: int, first: float = math.inf, duplicates: int = 0) -> None:
         previous_first, previous_duplicates = self.attachments.get(row, (math.inf, 0))
@@ -170,26 +169,35 @@ def _demands(state: NetworkState, event: PublishedEvent, subscribers: Subscriber
     if start <= published <= end:
         deadline = round_time(min(config.due(published), event.expires))
         yield _Demand(published, deadline, subscribers.expected(round_time(published - config.grace), deadline))
-    if (replaced := state.retained_until.get(event.id)) is not None:
-        for client, subscribed in subscribers.joining(round_time(published - config.grace)):
-            since = max(subscribed, published)
-            if state.unknown_periods.overlaps(event.source, published, since):  # the value may have been replaced
-                continue
-            if start <= since <= end and since < min(replaced, event.expires):
-                deadline = round_time(min(config.due(since), event.expires))
-                if subscribers.is_subscribed(client, since, deadline):
-                    yield _Demand(since, deadline, [(client, False)])
+    replaced = state.retained_until.get(event.id)
+    if replaced is None:
+        return
+
+    # A retained value is due anew to each later subscriber.
+    for client, subscribed in subscribers.joining(round_time(published - config.grace)):
+        since = max(subscribed, published)
+        may_be_replaced = state.unknown_periods.overlaps(event.source, published, since)
+        is_current = since < min(replaced, event.expires) and not may_be_replaced
+        deadline = round_time(min(config.due(since), event.expires))
+        if is_current and start <= since <= end and subscribers.is_subscribed(client, since, deadline):
+            yield _Demand(since, deadline, [(client, False)])
 
 
 def _addressed(
     state: NetworkState, event: PublishedEvent, clients: list[tuple[Client, bool]], start: float, end: float
 ) -> list[tuple[Client, bool]]:
     """Return the clients within the event's hop limit that stayed in its area from `start` to `end` (s)."""
-    if event.area is not None:
-        clients = [pair for pair in clients if state.positions.stayed_in(event.area, pair[0][0], start, end)]
-    if (near := hosts_within_limit(state, event)) is not None:
-        clients = [pair for pair in clients if pair[0][0] in near]
-    return clients
+    near = hosts_within_limit(state, event)
+    if near is None and event.area is None:
+        return clients
+    addressed = []
+    for client, node_down in clients:
+        host, _ = client
+        is_near = near is None or host in near
+        is_in_area = event.area is None or state.positions.stayed_in(event.area, host, start, end)
+        if is_near and is_in_area:
+            addressed.append((client, node_down))
+    return addressed
 
 
 def _add_sequels(state: NetworkState, event: PublishedEvent, subscribers: Subscribers, totals: EventTotals) -> None:
@@ -226,10 +234,17 @@ def _outcomes(
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
+
+        # What the radio links allowed
         earliest = max(arrivals.time.item(host), published)
-        bound = earliest if earliest < math.inf else None
         connected = earliest == published
-        distance = arrivals.hops.item(host) if connected else None
+        bound = distance = None
+        if earliest < math.inf:
+            bound = earliest
+        if connected:
+            distance = arrivals.hops.item(host)
+
+        # What happened
         copies, delivered, hops, recovered = _deliveries(state, event, client)
         clock_error = config.max_clock_offset(source, host)
         subscriber_up = not node_down or state.uptime.was_up(host, published, deadline)
@@ -275,22 +290,26 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     """Convert rows to OUTCOMES, adding the columns that are computed for all rows at once."""
     if not rows:
         return OUTCOMES.empty_table()
-    columns = {
-        column.name: pa.array(values, column.type)
-        for column, values in zip(_ROW_FIELDS, zip(*rows, strict=True), strict=True)
-    }
+    columns = {}
+    for column, values in zip(_ROW_FIELDS, zip(*rows, strict=True), strict=True):
+        columns[column.name] = pa.array(values, column.type)
     hosts = columns["node"].to_numpy()
-    published = columns["published"].to_numpy()
-    last_change = np.append(np.nan, state.tree_changes)[state.tree_changes.searchsorted(published, "right")]
-    columns["since_change"] = pa.array((published - last_change).round(9), from_pandas=True)  # NaN becomes null
-    columns["speed"] = pa.array(_speeds(state.trajectories, hosts, published), from_pandas=True)
-    history = state.uptime_history
     sources = columns["source"].to_numpy()
+    published = columns["published"].to_numpy()
+    changes_before = state.tree_changes.searchsorted(published, "right")
+    last_change = np.append(np.nan, state.tree_changes)[changes_before]
     offsets = _points(state, hosts, published) - _points(state, sources, published)
-    columns["meters"] = pa.array(np.linalg.norm(offsets, axis=1).round(6), from_pandas=True)
-    columns["since_subscriber_start"] = pa.array(history.since_start(hosts, published), from_pandas=True)
-    columns["since_publisher_start"] = pa.array(history.since_start(sources, published), from_pandas=True)
-    columns["hosts_down"] = pa.array(history.hosts_down(published))
+    history = state.uptime_history
+    circumstances = {
+        "since_change": (published - last_change).round(9),
+        "speed": _speeds(state.trajectories, hosts, published),
+        "meters": np.linalg.norm(offsets, axis=1).round(6),
+        "since_subscriber_start": history.since_start(hosts, published),
+        "since_publisher_start": history.since_start(sources, published),
+        "hosts_down": history.hosts_down(published),
+    }
+    for name, values in circumstances.items():
+        columns[name] = pa.array(values, from_pandas=True)  # NaN becomes null
     for name in ("disruption", "part", "held_up"):  # see disruptions/costs.py
         columns[name] = pa.nulls(len(rows), OUTCOMES.field(name).type)
     columns["in_window"] = pa.repeat(True, len(rows))
@@ -323,9 +342,8 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     """Add an event to `totals`. Its `subscribers` are unknown if its publication was not recorded."""
     counts = totals.counts
     publications = len(event.records("published"))
-    counts["repeats_after_restart"] += totals.safety.check_repeats(
-        event, state.uptime, event.id in state.retained_until, subscribers
-    )
+    is_retained = event.id in state.retained_until
+    counts["repeats_after_restart"] += totals.safety.check_repeats(event, state.uptime, is_retained, subscribers)
     totals.safety.check_publication(event, state.publications, state.config)
     if subscribers is not None:
         totals.error_times.update(totals.safety.check_subscriptions(event, subscribers, state.positions))
@@ -337,7 +355,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
         counts["misrouted"] += misrouted
     # A retained value has no single deadline, because it is due anew to each later subscriber.
     deadline = math.inf
-    if isinstance(event, PublishedEvent) and event.id not in state.retained_until:
+    if isinstance(event, PublishedEvent) and not is_retained:
         deadline = round_time(state.config.due(event.published))
     for (host, _), deliveries in event.deliveries.items():
         arrival = deliveries[0].t
@@ -345,9 +363,8 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
     counts["published_twice"] += publications > 1
 
     beyond = event.sequence > state.publications.last.get(event.incarnation, 0)
-    sequence = SequenceCounts(
-        event.sequence, min(publications, 1), int(bool(event.deliveries) and not publications), int(beyond)
-    )
+    only_delivered = bool(event.deliveries) and not publications
+    sequence = SequenceCounts(event.sequence, min(publications, 1), int(only_delivered), int(beyond))
     totals.add_sequence((event.source, event.epoch), sequence)
     if state.attachments is not None:
         _count_arrivals(state.attachments, event, totals)

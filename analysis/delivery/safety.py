@@ -67,32 +67,33 @@ class SafetyLog:
         """
         after_restart = 0
         for client, deliveries in event.deliveries.items():
-            if len(deliveries) > 1:
-                host, name = client
-                times = [delivery.t for delivery in deliveries]
-                pairs = list(pairwise(times))
-                if name.startswith(RESUMING_CLIENT_PREFIX):
-                    pairs = [pair for pair in pairs if subscribers and subscribers.is_subscribed(client, *pair)]
-                restarts = sum(uptime.restarted(host, *pair) for pair in pairs)
-                if repeats := len(pairs) - (restarts if retained else 0):
-                    self._add("twice", [(times[-1], client, event.id)], repeats)
-                after_restart += 0 if retained else restarts
+            if len(deliveries) == 1:
+                continue
+            host, name = client
+            for earlier, later in pairwise(deliveries):
+                times = earlier.t, later.t
+                stayed_subscribed = subscribers and subscribers.is_subscribed(client, *times)
+                if name.startswith(RESUMING_CLIENT_PREFIX) and not stayed_subscribed:
+                    continue
+                has_restarted = uptime.restarted(host, *times)
+                if retained and has_restarted:
+                    continue
+                self._add("twice", [(deliveries[-1].t, client, event.id)])
+                after_restart += has_restarted
         return after_restart
 
     def check_publication(self, event: Event, recorded: RecordedPublications, config: MeasurementConfig) -> None:
         """Check (b). A delivery may seem to precede its publication by the error of the two hosts' clocks."""
-        deliveries = event.records("delivered")
-        if isinstance(event, PublishedEvent):
-            deliveries = [
-                delivery
-                for delivery in deliveries
-                if delivery.t < event.published
-                and event.published - delivery.t > (config.max_clock_offset(event.source, delivery.node) or 0.0)
-            ]
-        elif recorded.may_lack(event):
-            deliveries = []
-        for delivery in deliveries:
-            self._add("unpublished", [(delivery.t, (delivery.node, delivery.client), event.id)])
+        for delivery in event.records("delivered"):
+            if not isinstance(event, PublishedEvent):
+                is_violated = not recorded.may_lack(event)
+            elif delivery.t < event.published:
+                clock_error = config.max_clock_offset(event.source, delivery.node) or 0.0
+                is_violated = event.published - delivery.t > clock_error
+            else:
+                continue
+            if is_violated:
+                self._add("unpublished", [(delivery.t, (delivery.node, delivery.client), event.id)])
 
     def check_subscriptions(self, event: Event, subscribers: Subscribers, positions: PositionIndex) -> list[float]:
         """Check (c), which includes the event's area. Return the times (s) of the unwanted deliveries."""
@@ -113,10 +114,11 @@ class SafetyLog:
 
     def violations(self) -> list[Violation]:
         """Return the result for each of PROPERTIES, including those that hold."""
-        return [
-            Violation(name, description, self.counts[name], [describe_delivery(*row) for row in self._examples[name]])
-            for name, description in PROPERTIES.items()
-        ]
+        violations = []
+        for name, description in PROPERTIES.items():
+            examples = [describe_delivery(*example) for example in self._examples[name]]
+            violations.append(Violation(name, description, self.counts[name], examples))
+        return violations
 
     def _add(self, name: str, examples: Iterable[_Example], count: int = 1) -> None:
         self.counts[name] += count

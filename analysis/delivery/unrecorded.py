@@ -22,8 +22,9 @@ class SequenceCounts(NamedTuple):
 
     def plus(self, other: SequenceCounts) -> SequenceCounts:
         """Combine the counts of two disjoint sets of events."""
-        sums = (a + b for a, b in zip(self[1:], other[1:], strict=True))
-        return SequenceCounts(max(self.highest, other.highest), *sums)
+        published = self.published + other.published
+        delivered = self.delivered + other.delivered
+        return SequenceCounts(max(self.highest, other.highest), published, delivered, self.beyond + other.beyond)
 
 
 def unrecorded(sequences: Mapping[tuple[int, int], SequenceCounts], last_recorded: Mapping[str, int]) -> pd.DataFrame:

@@ -100,28 +100,37 @@ class RouteFinder:
         return self._off_tree.overlap_any(hosts, wait.published, wait.until)
 
     def _episode_of(self, wait: Wait, previous: Wait | None) -> Episode | None:
+        """Apply the five rules of docs/concepts/disruptions.md, "What an episode cost"."""
         if wait.reason == "radio":  # A host that has just returned also misses frames that nobody repeats for it.
             join = self._last_join(wait, max(wait.last_served, wait.due - 2 * self._in_flight))
-            return join.episode if join and join.episode.is_return_of(wait.source, wait.node) else None
+            if join and join.episode.is_return_of(wait.source, wait.node):
+                return join.episode
         if wait.reason not in _SYMPTOMS:
             return None
         is_routed = self._is_routed(wait)
-        if is_routed and (broken := self._sent_over(wait)):
+        if is_routed and (broken := self._sent_over(wait)):  # [1]
             return self._episode_at(broken)
-        if previous and previous.episode and previous.flow == wait.flow and wait.published <= previous.until:
+        if previous and previous.episode and previous.flow == wait.flow and wait.published <= previous.until:  # [2]
             return previous.episode
-        memory = self._in_flight * (1 if wait.in_time else MEMORY)  # A mere delay has many causes.
+
+        memory = self._in_flight  # A mere delay has many causes.
+        if not wait.in_time:
+            memory *= MEMORY
         since = max(wait.last_served, wait.due - memory)
         if join := self._last_join(wait, since):
             since = join.t
-        last_route = self._unicasts[wait.last_event] if since == wait.last_served else []
-        if is_routed and (broken := self._latest_break(wait, since, last_route)):
+        last_route = []
+        if since == wait.last_served:
+            last_route = self._unicasts[wait.last_event]
+        if is_routed and (broken := self._latest_break(wait, since, last_route)):  # [3]
             return self._episode_at(broken)
-        if is_routed and last_route and wait.reason == "not_forwarded":  # The protocol gave up a route that worked.
+        if is_routed and last_route and wait.reason == "not_forwarded":  # [4] The protocol gave up a route that worked.
             host = wait.source if math.isnan(wait.near) else int(wait.near)
             closed = _Break(wait.due, host, wait.node)
             return self.found.setdefault(closed, Episode("route", "closed", *closed))
-        return join.episode if join else None
+        if join:  # [5]
+            return join.episode
+        return None
 
     def _last_join(self, wait: Wait, since: float) -> _Join | None:
         """Return the latest join of the pair's two hosts before it was due."""
@@ -129,8 +138,8 @@ class RouteFinder:
         last = bisect_right(self._joins, wait.due, key=_TIME)
         for join in reversed(self._joins[first:last]):
             cut_off, rest = join.parts
-            is_inside = holds(cut_off, wait.source), holds(cut_off, wait.node)
-            if is_inside[0] != is_inside[1] and (holds(rest, wait.source) or holds(rest, wait.node)):
+            were_apart = holds(cut_off, wait.source) != holds(cut_off, wait.node)
+            if were_apart and (holds(rest, wait.source) or holds(rest, wait.node)):
                 return join
         return None
 
@@ -151,13 +160,14 @@ class RouteFinder:
         Where no unicasts show the flow's last route, any shortest path stands in for it.
         """
         until = min(wait.due + self._in_flight, wait.until)
-        first, middle, last = (bisect_right(self._breaks, t, key=_TIME) for t in (since, wait.due, until))
+        first = bisect_right(self._breaks, since, key=_TIME)
+        middle = bisect_right(self._breaks, wait.due, key=_TIME)
+        last = bisect_right(self._breaks, until, key=_TIME)
         earlier = self._breaks[max(first, middle - MAX_SUSPECTS) : middle]
         later = self._breaks[middle : min(last, middle + MAX_SUSPECTS)]
         links = [{sender, recipient} for _, sender, recipient in last_route]
         for suspect in [*reversed(earlier), *later]:
-            is_on_route = {suspect.i, suspect.j} in links if links else self._was_on_shortest_path(suspect, wait)
-            if is_on_route:
+            if {suspect.i, suspect.j} in links or (not links and self._was_on_shortest_path(suspect, wait)):
                 return suspect
         return None
 

@@ -10,7 +10,7 @@ import pandas as pd
 
 from roamcast.analysis.definitions.reasons import PARTS
 from roamcast.analysis.delivery.evidence import Evidence
-from roamcast.analysis.disruptions.episodes import Span, covered
+from roamcast.analysis.disruptions.episodes import Span, covered, earliest
 from roamcast.analysis.disruptions.waits import Wait, count_columns
 from roamcast.analysis.io.schema import arrow_schema
 
@@ -37,14 +37,15 @@ def split_budget(
         known = list(PARTS)
     elif radio_known:
         known.append("unavoidable")
-    totals = {part: dict.fromkeys(arrow_schema("budget").names[1:], 0.0) for part in known}
+    columns = arrow_schema("budget").names[1:]
+    totals = {part: dict.fromkeys(columns, 0.0) for part in known}
     rows = disruptions.set_index("id").to_dict("index")
     parts = {}
     for wait in sorted(waits, key=attrgetter("published", "source")):  # as the forest is quickest
         if not wait.is_avoidable:
             shares = {"unavoidable": 1.0}
         elif is_detailed:
-            shares = _shares(wait, rows[wait.episode.id] if wait.episode else None, evidence)
+            shares = _shares(wait, rows, evidence)
         else:
             shares = {"unknown": 1.0}
         parts[wait] = max(shares, key=shares.__getitem__)
@@ -58,19 +59,20 @@ def split_budget(
     return table.reset_index(names="part"), parts
 
 
-def _shares(wait: Wait, disruption: Mapping[str, Any] | None, evidence: Evidence) -> Shares:
-    """Return the parts of an avoidable wait."""
+def _shares(wait: Wait, disruptions: Mapping[str, Mapping[str, Any]], evidence: Evidence) -> Shares:
+    """Return the parts of an avoidable wait, given the rows of `disruptions` by id."""
     if part := _part_by_cause(wait, evidence):
         return {part: 1.0}
-    if disruption and not math.isnan(disruption["search_seconds"]):
-        phases = _phases(disruption)
-    elif math.isnan(wait.delivered) and wait.reason != "handoff":
+    never_came = math.isnan(wait.delivered)
+    if wait.episode and not math.isnan(disruptions[wait.episode.id]["search_seconds"]):
+        phases = _phases(disruptions[wait.episode.id])
+    elif never_came and wait.reason != "handoff":
         phases = {"unknown": _ALWAYS}
-    elif disruption or math.isnan(wait.delivered):
+    elif never_came or wait.episode:
         phases = {"search": _ALWAYS}
     else:
         phases = {"radio": _ALWAYS}
-    if math.isnan(wait.delivered):
+    if never_came:
         part_when_due = next(part for part, (_, end) in phases.items() if wait.due < end)
         return {part_when_due: 1.0}
     return _shares_of_delay(wait, phases)
@@ -84,8 +86,10 @@ def _part_by_cause(wait: Wait, evidence: Evidence) -> str | None:
             return "return"
     if wait.reason in _PART_BY_REASON:
         return _PART_BY_REASON[wait.reason]
-    if wait.reason == "no_end_to_end_path":  # With a path, one of its links was one-way.
-        return "routes" if wait.connected else "carrying"
+    if wait.reason == "no_end_to_end_path" and wait.connected:  # One of the path's links was one-way.
+        return "routes"
+    if wait.reason == "no_end_to_end_path":
+        return "carrying"
     if wait.in_time and _is_congested(wait, evidence):
         return "congestion"
     return None
@@ -115,13 +119,10 @@ def _is_congested(wait: Wait, evidence: Evidence) -> bool:
 
 def _phases(row: Mapping[str, Any]) -> dict[str, Span]:
     """Return the time (s) of each part in a row of `disruptions`, in their order."""
-    joined = _first(row["bypassed"], row["joined"])
-    searched = _first(joined, row["restarted"])
-    detected = -math.inf if row["kind"] == "startup" else _first(row["search_began"], searched)
+    joined = earliest(row["bypassed"], row["joined"])
+    searched = earliest(joined, row["restarted"])
+    detected = earliest(row["search_began"], searched)
+    if row["kind"] == "startup":  # Nothing was lost, so the search begins at once.
+        detected = -math.inf
     times = pairwise([-math.inf, detected, searched, joined, math.inf])
     return dict(zip(("detection", "search", "return", "routes"), times, strict=True))
-
-
-def _first(*times: float) -> float:
-    """Return the earliest of the times that are known, or inf."""
-    return min((t for t in times if not math.isnan(t)), default=math.inf)

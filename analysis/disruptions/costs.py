@@ -50,7 +50,9 @@ def find_costs(
         wait.episode = by_outcome.get(wait.row)
     finder = RouteFinder(cuts, contacts, state, off_tree, in_flight)
     finder.explain(waits.pairs, tables)
-    by_outcome |= {wait.row: wait.episode for wait in waits.pairs if wait.episode}
+    for wait in waits.pairs:
+        if wait.episode:
+            by_outcome[wait.row] = wait.episode
     routes = [finder.found[broken] for broken in sorted(finder.found)]
     episodes = sorted([*cuts, *routes], key=attrgetter("broke"))
     for number, episode in enumerate(episodes):

@@ -7,6 +7,7 @@ thus divides all hosts into two sides. An episode lasts until its last gap has c
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import filterfalse
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -84,3 +85,8 @@ def covered(spans: Iterable[Span], start: float, end: float) -> float:
         total += max(min(down, end) - max(up, counted_until), 0.0)
         counted_until = max(counted_until, down)
     return round(total, 6)
+
+
+def earliest(*times: float) -> float:
+    """Return the earliest of the times that are not NaN, or inf."""
+    return min(filterfalse(math.isnan, times), default=math.inf)

@@ -30,24 +30,30 @@ def run_episodes(
     """Return the episodes in order of time. `attachments` is from `roaming.attachments` if clients roam."""
     unseen = list(outsiders.bystanders | outsiders.devices)
     running = spans.uptime[~spans.uptime["node"].isin(unseen)]
-    contacts = spans.contacts if run.radio_known else service.assumed_contacts(running)
+    contacts = spans.contacts
+    if not run.radio_known:
+        contacts = service.assumed_contacts(running)
     contacts = service.without_hosts(contacts, unseen)
     contacts = service.while_associated(contacts, records["host_association"])
     tree_links = pd.concat([spans.tree_links, _links_to(outsiders.brokers, spans)])
 
-    without_tree = running if run.treeless else modes.suspensions(records, running)
+    without_tree = running
+    if not run.treeless:
+        without_tree = modes.suspensions(records, running)
     if attachments is not None:
         attachments = roaming.while_served(attachments, records["device_admitted"])
     links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
     parents = RecordTimes(records["tree_state"].dropna(subset="parent"), "node", "parent")
-    links = [_with_child(link, parents) if link.id else link for link in links]
+    links = [_with_child(link, parents) for link in links]
     departures = uptime.departures(running, records["node_stopped"], run.ended)
     startup_until = max(run.window[0], running["up"].min() + STARTUP_SPREAD)
     return find_episodes(links, contacts, running, departures, clients, startup_until, run.ended)
 
 
 def _with_child(link: service.ServiceLink, parents: RecordTimes) -> service.ServiceLink:
-    """The child is the end that last named the other as its parent."""
+    """The child is the end that last named the other as its parent. Only a tree link has one."""
+    if not link.id:
+        return link
     i_named_j = parents.between(0.0, link.down, link.i, link.j)[-1:]
     j_named_i = parents.between(0.0, link.down, link.j, link.i)[-1:]
     return link._replace(child=link.j if j_named_i > i_named_j else link.i)

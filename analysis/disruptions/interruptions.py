@@ -42,13 +42,18 @@ def find_interruptions(
 ) -> list[Interruption]:
     """Return the interruptions in order of time, and fill in `Wait.interrupted`. `contacts` is None if unknown."""
     # An event that was published without a path, and never came, does not show that anybody tried to deliver it.
-    counted = (wait for wait in waits if contacts is None or wait.connected or not math.isnan(wait.delivered))
-    found = _merge(wait for wait in counted if wait.is_avoidable)
+    counted = []
+    for wait in waits:
+        was_tried = contacts is None or wait.connected or not math.isnan(wait.delivered)
+        if was_tried and wait.is_avoidable:
+            counted.append(wait)
+    found = _merge(counted)
     if contacts is not None and found:
-        whole = found
+        with_path = _times_with_path(found, contacts, clients)
         found = []
-        for interruption, spans in _times_with_path(whole, contacts, clients).items():
-            found += [_part_of(interruption, *span) for span in spans]
+        for whole, spans in with_path.items():
+            for began, ended in spans:
+                found.append(_part_of(whole, began, ended))
     return sorted(found, key=lambda interruption: (interruption.began, interruption.waits[0].flow))
 
 
@@ -59,10 +64,13 @@ def interruption_table(interruptions: Iterable[Interruption], radio_known: bool)
         first = one.waits[0]
         counted = one.new_waits()
         delayed = sum(wait.in_time for wait in counted)
-        seconds = round(one.ended - one.began, 6) if radio_known else math.nan
+        lost = len(counted) - delayed
+        seconds = math.nan
+        if radio_known:
+            seconds = round(one.ended - one.began, 6)
         disruption = next((wait.episode.id for wait in one.waits if wait.episode), None)
-        times = one.began, one.ended, seconds, first.resolution
-        rows.append((first.source, first.node, first.client, *times, len(counted) - delayed, delayed, disruption))
+        flow = first.source, first.node, first.client
+        rows.append((*flow, one.began, one.ended, seconds, first.resolution, lost, delayed, disruption))
     return pd.DataFrame(rows, columns=arrow_schema("interruptions").names[:-1]).assign(in_window=True)
 
 
@@ -134,10 +142,11 @@ class _Radio:
 
     def change(self, i: int, j: int, begins: bool) -> bool:
         """Begin or end a contact. Return whether that may have changed which hosts a path joins."""
-        if i in self._brokers_near or j in self._brokers_near:
-            client, other = (i, j) if i in self._brokers_near else (j, i)
-            if other not in self._brokers_near:
-                self._brokers_near[client] ^= only(other)
+        if j in self._brokers_near:  # A client comes first.
+            i, j = j, i
+        if i in self._brokers_near:
+            if j not in self._brokers_near:
+                self._brokers_near[i] ^= only(j)
             return True
         were_connected = self._parts.are_connected(i, j)
         if begins:

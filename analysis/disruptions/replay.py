@@ -50,7 +50,10 @@ def find_episodes(
     early_hosts = [host for host, t in starts.items() if t <= startup_until]
     replay = _Replay(starts, clients, early_hosts)
 
-    changes = [_Change(t, _START, host, replay.start, host) for host, t in starts.items() if t > startup_until]
+    changes = []
+    for host, t in starts.items():
+        if t > startup_until:
+            changes.append(_Change(t, _START, host, replay.start, host))
     for (host, t), cause in departures.items():
         changes.append(_Change(t, _FALL, host, replay.fall, (host, cause)))
     for i, j, up, down in iter_rows(contacts, "i", "j", "up", "down"):
@@ -232,7 +235,9 @@ class _Replay:
         return min(gaps, key=lambda gap: (self._side_of(host, gap).bit_count(), gap.owner != host))
 
     def _side_of(self, host: int, gap: Gap) -> HostSet:
-        return gap.side if holds(gap.side, host) else self._everyone ^ gap.side
+        if holds(gap.side, host):
+            return gap.side
+        return self._everyone ^ gap.side
 
     def _part_size(self, host: int) -> int:
         """Return the size of the host's part. A client alone is smaller than any broker."""

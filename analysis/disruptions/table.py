@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, times_with_path
+from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, earliest, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
 
@@ -23,10 +23,12 @@ _COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]
 _HOST_COLUMNS = ("host", "peer", "new_host", "new_peer")
 _NUMBER_COLUMNS = (
     *("bypassed", "restarted", "joined", "reconciled", "cleaned", "resumed", "avoidable_pairs", "avoidable_delay"),
-    *(f"{name}_seconds" for name in "no_path protocol outage detection search bypass down return".split()),
+    *("no_path_seconds", "protocol_seconds", "outage_seconds", "detection_seconds", "search_seconds"),
+    *("bypass_seconds", "down_seconds", "return_seconds"),
 )
 # A row has these values unless a step below knows better.
 _UNKNOWN: Row = {**dict.fromkeys(_HOST_COLUMNS), **dict.fromkeys(_NUMBER_COLUMNS, math.nan), "reunited": False}
+_NO_GAP = Gap(0, lost_link=None, owner=None, sides=[])  # A broken route has none, so its outcome starts as "open".
 
 
 def build_table(
@@ -51,15 +53,23 @@ def build_table(
     for episode in costs.episodes:
         waits = avoidable[episode]
         gaps = episode.gaps_by_end()
-        last = gaps[-1] if gaps else Gap(0, lost_link=None, owner=None, sides=[])
-        end = _end_of(waits) if episode.kind == "route" else min(last.closed, run.ended)
-        row: Row = _UNKNOWN | _break_columns(episode, waits)
-        row |= {name: costs.counts[episode][name] for name in _COUNTS}
-        row |= _join_columns(last, watches) | _tree_columns(episode, gaps)
-        row["resumed"] = _resumption(waits) if waits else _first_delivery(gaps, deliveries)
-        row |= _reaction_columns(episode, last, end, reactions)
+        last = gaps[-1] if gaps else _NO_GAP
+        end = min(last.closed, run.ended)
         if episode.kind == "route":
-            row["outcome"] = "open" if math.isnan(row["resumed"]) else "rerouted"
+            end = _end_of(waits)
+
+        row: Row = _UNKNOWN | _break_columns(episode, waits)
+        for name in _COUNTS:
+            row[name] = costs.counts[episode][name]
+        row |= _join_columns(last, watches)
+        row |= _tree_columns(episode, gaps)
+        row |= _reaction_columns(episode, last, end, reactions)
+        if waits:
+            row["resumed"] = _resumption(waits)
+        else:
+            row["resumed"] = _first_delivery(gaps, deliveries)
+        if episode.kind == "route" and not math.isnan(row["resumed"]):
+            row["outcome"] = "rerouted"
         row["seconds"] = round(end - episode.broke, 6)
         row["without_tree"] = _is_without_tree(episode, off_tree)
         if run.radio_known:
@@ -82,6 +92,7 @@ def _break_columns(episode: Episode, waits: Sequence[Wait]) -> Row:
     return {
         "id": episode.id,
         "kind": episode.kind,
+        "cause": episode.cause,
         "host": episode.host,
         "peer": episode.peer,
         "cut_off": list(members(cut_off)) or sorted({wait.node for wait in waits}),
@@ -92,15 +103,11 @@ def _break_columns(episode: Episode, waits: Sequence[Wait]) -> Row:
 
 
 def _reaction_columns(episode: Episode, last: Gap, end: float, reactions: Reactions) -> Row:
-    noticed = reactions.noticed(episode, end)
-    outcome = reactions.outcome(episode, last, is_noticed=not math.isnan(noticed))
-    cause = "exchange" if outcome == "exchange" else episode.cause
-    return {
-        "noticed": noticed,
-        "search_began": reactions.search_began(episode, end),
-        "outcome": outcome,
-        "cause": cause,
-    }
+    columns: Row = {"noticed": reactions.noticed(episode, end), "search_began": reactions.search_began(episode, end)}
+    columns["outcome"] = reactions.outcome(episode, last, is_noticed=not math.isnan(columns["noticed"]))
+    if columns["outcome"] == "exchange":
+        columns["cause"] = "exchange"
+    return columns
 
 
 def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
@@ -109,7 +116,9 @@ def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
     if link is None:
         return {}
     cut_off, _ = last.joined_parts
-    new_host, new_peer = (link.i, link.j) if holds(cut_off, link.i) else (link.j, link.i)
+    new_host, new_peer = link.j, link.i
+    if holds(cut_off, link.i):
+        new_host, new_peer = link.i, link.j
     columns = {"new_host": new_host, "new_peer": new_peer, "joined": last.closed}
     if watch := watches.get(last):
         columns |= {"reconciled": watch.reconciled, "cleaned": watch.cleaned}
@@ -131,8 +140,10 @@ def _tree_columns(episode: Episode, gaps: Sequence[Gap]) -> Row:
 
 def _first_delivery(gaps: Sequence[Gap], deliveries: Deliveries) -> float:
     """Return when (s) an event first passed between the parts that were joined last, or NaN."""
-    joined = [gap for gap in gaps if gap.new_link]
-    return deliveries.first_between(joined[-1].joined_parts, joined[-1].closed) if joined else math.nan
+    for gap in reversed(gaps):
+        if gap.new_link:
+            return deliveries.first_between(gap.joined_parts, gap.closed)
+    return math.nan
 
 
 def _resumption(waits: Sequence[Wait]) -> float:
@@ -144,8 +155,7 @@ def _resumption(waits: Sequence[Wait]) -> float:
 def _end_of(waits: Sequence[Wait]) -> float:
     """Return when (s) service resumed for these pairs, or else when the last stopped waiting."""
     waited_until = max(wait.until for wait in waits)
-    resumed = _resumption(waits)
-    return waited_until if math.isnan(resumed) else min(resumed, waited_until)
+    return earliest(_resumption(waits), waited_until)
 
 
 def _interrupted(waits: Sequence[Wait], since: float | None) -> list[Span]:
@@ -154,12 +164,16 @@ def _interrupted(waits: Sequence[Wait], since: float | None) -> list[Span]:
     If a path had existed `since` an earlier time (s), the time from then until a flow's first wait counts too, unless
     the flow was served meanwhile.
     """
-    spans = sorted(span for wait in waits for span in wait.interrupted)
+    spans = []
+    first_waits = []  # of the flows that were not served since
+    for wait in waits:
+        spans += wait.interrupted
+        if wait.interrupted and since is not None and wait.last_served < since:
+            first_waits.append(wait.interrupted[0][0])
     if not spans:
         return []
     if since is not None:
-        unserved = [wait.interrupted[0][0] for wait in waits if wait.interrupted and wait.last_served < since]
-        spans.append((since, min(unserved, default=since)))
+        spans.append((since, min(first_waits, default=since)))
     end = _end_of(waits)
     return [(start, min(stop, end)) for start, stop in spans if start < end]
 
@@ -176,39 +190,58 @@ def _is_without_tree(episode: Episode, off_tree: BroadcastTimes) -> bool:
 def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float) -> Row:
     """Divide the seconds between physics and the protocol's phases. The last gap or wait ended at `end` (s)."""
     broke = episode.broke
-    is_without_tree = row["without_tree"]
+    has_tree = not row["without_tree"]
     columns: Row = {}
-    is_route = episode.kind == "route"
-    spans = _interrupted(waits, since=broke) if is_route else times_with_path(episode.gaps, end)
-    own = {wait for wait in waits if episode.is_return_of(wait.source, wait.node)}
-    relayed = [wait for wait in waits if wait.due < end and wait not in own]
-    if is_without_tree and episode.kind == "host" and relayed:
-        spans += _interrupted(relayed, since=None if any(gap.lost_link for gap in episode.gaps) else broke)
-        columns["bypassed"] = _resumption(relayed)
-    afterwards = [wait for wait in waits if wait.due >= end and (is_without_tree or wait in own)]
-    spans += _interrupted(afterwards, since=end)
-    served = max([end, *(stop for _, stop in spans)])
-    columns["seconds"] = round(served - broke, 6)
-    with_path = covered(spans, broke, served)
-    # Traffic may flow before and between the waits. That time belongs neither to physics nor to the protocol.
-    stopped = [(broke, broke if is_route else end), *spans, *((wait.published, wait.until) for wait in waits)]
-    columns["no_path_seconds"] = _rest(covered(stopped, broke, served), with_path)
-    if waits or with_path or not is_without_tree:
-        columns["protocol_seconds"] = with_path
+    relayed = []  # the waits of other hosts' flows before the end
+    afterwards = []  # those that the episode still caused after it
+    for wait in waits:
+        is_own = episode.is_return_of(wait.source, wait.node)
+        if wait.due < end and not is_own:
+            relayed.append(wait)
+        elif wait.due >= end and (is_own or not has_tree):
+            afterwards.append(wait)
 
-    restarted = served if math.isnan(episode.restarted) else min(episode.restarted, served)
-    before_restart = covered(spans, broke, restarted)
-    if not is_without_tree:
-        began = broke if episode.kind == "startup" else row["search_began"]
-        detection = before_restart if math.isnan(began) else covered(spans, broke, min(began, restarted))
-        columns |= {"detection_seconds": detection, "search_seconds": round(before_restart - detection, 6)}
+    # The protocol's time is that in which service was cut although a path existed.
+    if episode.kind == "route":
+        cut = []
+        with_path = _interrupted(waits, since=broke)
+    else:
+        cut = [(broke, end)]
+        with_path = times_with_path(episode.gaps, end)
+    if episode.kind == "host" and relayed and not has_tree:
+        has_parted = any(gap.lost_link for gap in episode.gaps)
+        with_path += _interrupted(relayed, since=None if has_parted else broke)
+        columns["bypassed"] = _resumption(relayed)
+    with_path += _interrupted(afterwards, since=end)
+    served = end
+    for _, stop in with_path:
+        served = max(served, stop)
+    protocol = covered(with_path, broke, served)
+    columns["seconds"] = round(served - broke, 6)
+    if has_tree or waits or protocol:
+        columns["protocol_seconds"] = protocol
+
+    # Traffic may flow before and between the waits. That time belongs neither to physics nor to the protocol.
+    waited = [(wait.published, wait.until) for wait in waits]
+    stopped = covered([*cut, *with_path, *waited], broke, served)
+    columns["no_path_seconds"] = _rest(stopped, protocol)
+
+    # The phases divide the protocol's time.
+    restarted = earliest(episode.restarted, served)
+    before_restart = covered(with_path, broke, restarted)
+    if has_tree:
+        search_began = broke if episode.kind == "startup" else earliest(row["search_began"], restarted)
+        columns["detection_seconds"] = covered(with_path, broke, search_began)
+        columns["search_seconds"] = round(before_restart - columns["detection_seconds"], 6)
     if episode.kind == "host":
         columns["down_seconds"] = _rest(restarted - broke, before_restart)
-        if relayed or not is_without_tree:
+        if has_tree or relayed:
             columns["bypass_seconds"] = before_restart
-        if not math.isnan(episode.restarted) and (afterwards or not is_without_tree):
-            columns["return_seconds"] = round(with_path - before_restart, 6)
-    outage = covered(times_with_path(_splits_of_tree(episode.gaps), end), broke, end)
+        if (has_tree or afterwards) and not math.isnan(episode.restarted):
+            columns["return_seconds"] = round(protocol - before_restart, 6)
+
+    split_with_path = times_with_path(_splits_of_tree(episode.gaps), end)
+    outage = covered(split_with_path, broke, end)
     if outage and row["outcome"] not in ("contact", "exchange"):
         columns["outage_seconds"] = outage
     return columns

@@ -8,6 +8,7 @@ import math
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 import pandas as pd
@@ -24,6 +25,13 @@ class Hop(NamedTuple):
     link: str
 
 
+@lru_cache(maxsize=4096)  # Events that are close in time use the same links.
+def other_end(link: str, host: int) -> int:
+    """Return the host's neighbor on the link "low-high.token"."""
+    low, high = map(int, link.partition(".")[0].split("-"))
+    return high if host == low else low
+
+
 _Adjacency = defaultdict[int, list[Hop]]  # by near host
 type _SearchTree = dict[int, Hop | None]  # the last hop to each host; None for a root
 
@@ -33,11 +41,10 @@ class Forest:
 
     def __init__(self, links: pd.DataFrame, ends: pd.DataFrame) -> None:
         """`links` and `ends` have the columns of `Intervals.tree_links` and `Intervals.tree_ends`."""
-        self._links = _HopIndex(
-            (Hop(near, far, link), up, down)
-            for link, i, j, up, down in iter_rows(links, "link", "i", "j", "up", "down")
-            for near, far in ((i, j), (j, i))
-        )
+        both_ways = []
+        for link, i, j, up, down in iter_rows(links, "link", "i", "j", "up", "down"):
+            both_ways += [(Hop(i, j, link), up, down), (Hop(j, i, link), up, down)]
+        self._links = _HopIndex(both_ways)
         self._ends = _HopIndex((Hop(*hop), up, down) for *hop, up, down in iter_rows(ends, *Hop._fields, "up", "down"))
         self._closed = {(near, link): down for near, link, down in iter_rows(ends, "near", "link", "down")}
         self._last_query: tuple[int, float] | None = None

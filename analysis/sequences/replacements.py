@@ -19,8 +19,8 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.network.forest import other_end
 from roamcast.analysis.network.timeline import Window, in_window
-from roamcast.analysis.tracing.node_records import other_end
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run

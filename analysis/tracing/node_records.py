@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from roamcast.analysis.network.forest import other_end
 from roamcast.analysis.network.transmission import Transmission
 
 type Records = Mapping[str, Sequence[tuple[Any, ...]]]  # of one event by kind, as tuples of that kind's fields
@@ -31,12 +32,6 @@ def infer_transmissions(records: Records) -> list[Transmission]:
         *_mesh_hops(records),
         *(_hop(t, sender, [node], {node: t}) for t, node, sender in fetched),
     ]
-
-
-def other_end(link: str, host: int) -> int:
-    """Return the host's neighbor on the link "low-high.token"."""
-    low, high = map(int, link.partition(".")[0].split("-"))
-    return high if host == low else low
 
 
 def _hop(start: float, sender: int, recipients: list[int] | None, arrivals: Mapping[int, float]) -> Transmission:

@@ -10,9 +10,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.network import medium
+from roamcast.analysis.network.forest import other_end
 from roamcast.analysis.network.transmission import Action, Transmission
 from roamcast.analysis.tracing import node_records
-from roamcast.analysis.tracing.node_records import Records, other_end
+from roamcast.analysis.tracing.node_records import Records
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
