@@ -83,9 +83,10 @@ def check_time_span(key: str, first: float, last: float, duration: float) -> Ite
 def check_disagreements(table: pa.Table) -> Iterator[Diagnostic]:
     """Summarize the table `disagreements`, without its counts by message type."""
     # A power cut loses a real node's last traffic record, so a surplus of frames is normal.
-    unexpected = (
-        row for row in table.to_pylist() if row["frames"] < row["records"] or not row["what"].endswith("sent")
-    )
+    unexpected = []
+    for row in table.to_pylist():
+        if row["frames"] < row["records"] or not row["what"].endswith("sent"):
+            unexpected.append(row)
     for what, rows in sorted(_group(unexpected, "what").items()):
         if not what.endswith(("messages sent", "bytes sent")):
             records = _sum(rows, "records")
@@ -164,9 +165,8 @@ def _check_clock(capture: Capture, links: list[Row], profile: list[Row]) -> Iter
     if steps := [row["step_ahead"] for row in links if 0 < (row["step_ahead"] or 0) < 2 * pause]:
         yield problem(name, f"the clock steps ahead by {min(steps):,.0f} s, or all nodes slept, {effect}")
     elif _sum(links, "beacons_missed"):
-        yield problem(
-            name, f"no frame for {pause:,.0f} s from {start:.0f} s on; the beacons of that time count as lost"
-        )
+        message = f"no frame for {pause:,.0f} s from {start:.0f} s on; the beacons of that time count as lost"
+        yield problem(name, message)
 
 
 def _check_sniffers(summary: CaptureSummary) -> Iterator[Diagnostic]:
@@ -179,9 +179,8 @@ def _check_sniffers(summary: CaptureSummary) -> Iterator[Diagnostic]:
     timed = (row for row in summary.profile if row["slot"] is not None and row["sender"] is not None)
     spans = {name: _span(rows) for name, rows in sorted(_group(timed, "capture").items())}
     for name, (start, _) in spans.items():
-        if earlier := [
-            (len(commonprefix([name, other])), end, other) for other, (_, end) in spans.items() if end < start
-        ]:
+        earlier = [(len(commonprefix([name, other])), end, other) for other, (_, end) in spans.items() if end < start]
+        if earlier:
             message = f"begins after {max(earlier)[2]} ends, but counts as another receiver"
             yield problem(name, message, "join the pieces of one capture with `mergecap -a`")
 

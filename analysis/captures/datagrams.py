@@ -189,10 +189,8 @@ def _messages(wire: Wire, body: bytes, size: int, with_fields: Fields) -> list[M
         raise Malformed("message: none in the datagram")
     types = _types(wire)
     lengths = [len(cbor2.dumps(value)) for value in values[1:]]
-    return [
-        _message(types, value, length, with_fields)
-        for value, length in zip(values, [size - sum(lengths), *lengths], strict=True)
-    ]
+    lengths.insert(0, size - sum(lengths))
+    return [_message(types, value, length, with_fields) for value, length in zip(values, lengths, strict=True)]
 
 
 def _message(types: _Types, value: Any, size: int, with_fields: Fields) -> Message:
@@ -267,20 +265,18 @@ def _validator(kind: schema.Type) -> Validator:
     return _SIMPLE_VALIDATORS[name](bound)
 
 
+def _are_attributes(value: object) -> bool:
+    if not isinstance(value, dict):
+        return False
+    return all(isinstance(name, str) and isinstance(item, str | int | float | bytes) for name, item in value.items())
+
+
 _SIMPLE_VALIDATORS: dict[str, Callable[[int], Validator]] = {
     "f64": lambda bound: lambda value: isinstance(value, float) and math.isfinite(value),
     "bool": lambda bound: lambda value: isinstance(value, bool),
     "text": lambda bound: lambda value: isinstance(value, str) and len(value.encode(errors="replace")) <= bound,
     "bytes": lambda bound: lambda value: isinstance(value, bytes) and len(value) <= bound,
-    "attributes": lambda bound: (
-        lambda value: (
-            isinstance(value, dict)
-            and all(
-                isinstance(name, str) and isinstance(item, str | int | float | bool | bytes)
-                for name, item in value.items()
-            )
-        )
-    ),
+    "attributes": lambda bound: _are_attributes,
     "filter": lambda bound: lambda value: isinstance(value, list),
     "message": lambda bound: lambda value: isinstance(value, list),
 }

@@ -139,12 +139,12 @@ def decode_payloads(
     values: dict[str, Any] = dict(zip((*datagrams.Datagram._fields, "malformed"), zip(*rows, strict=True), strict=True))
     if 0 < message_fields < len(MESSAGE):
         values["messages"] = [row and [item[:message_fields] for item in row] for row in values["messages"]]
-    columns = {
-        field.name: pa.array(values[field.name], field.type).take(indices)
-        if field.name in values
-        else frames[field.name]
-        for field in schema
-    }
+    columns = {}
+    for field in schema:
+        if field.name in values:
+            columns[field.name] = pa.array(values[field.name], field.type).take(indices)
+        else:
+            columns[field.name] = frames[field.name]
     if "malformed" in columns:
         columns["malformed"] = pc.coalesce(frames["malformed"], columns["malformed"])
     return pa.RecordBatch.from_pydict(columns, schema)
@@ -156,10 +156,11 @@ def complete_payloads(frames: pa.RecordBatch) -> pa.RecordBatch:
         return frames
     rows = list(zip(frames["payload"].to_pylist(), frames["bytes"].to_pylist(), strict=True))
     whole = {(data[: datagrams.HEADER_BYTES], size): data for data, size in rows if data and len(data) == size}
-    payloads = [
-        whole.get((data[: datagrams.HEADER_BYTES], size), data) if data and len(data) < size else data
-        for data, size in rows
-    ]
+    payloads = []
+    for data, size in rows:
+        if data and len(data) < size:
+            data = whole.get((data[: datagrams.HEADER_BYTES], size), data)
+        payloads.append(data)
     return frames.set_column(frames.schema.get_field_index("payload"), "payload", pa.array(payloads, pa.binary()))
 
 

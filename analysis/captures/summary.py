@@ -101,11 +101,11 @@ class CaptureSummary:
         The receiver must have heard them at about the same time, or their frames could not have collided there.
         """
         # Only neighbors open a channel, even if no captured beacon lists them.
-        met = {
-            (row["receiver"], row["sender"]) for row in self.links if row["frames"] or row["said"] or row["messages"]
-        }
+        met = set()
         receivers = defaultdict(set)
         for row in self.links:
+            if row["frames"] or row["said"] or row["messages"]:
+                met.add((row["receiver"], row["sender"]))
             if (row["frames"] or row["said"]) and row["sender"] in self.known_neighborhoods:
                 receivers[row["sender"]].add(row["receiver"])
         periods = {(row["receiver"], row["sender"]): row["periods"] for row in self.links}

@@ -7,6 +7,7 @@ Welch's test. Holm's correction covers all metrics of all comparisons that are m
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import NamedTuple
 
 from roamcast.analysis.comparison.confidence import (
@@ -25,7 +26,9 @@ from roamcast.analysis.comparison.groups import (
     factors,
     format_value,
     group_runs,
+    have_labels,
     partition,
+    runs_of,
     varying_keys,
 )
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, following_keys
@@ -88,6 +91,11 @@ class Comparison:
         return "paired t" if self.paired else "Welch t"
 
     @property
+    def runs(self) -> Runs:
+        """The runs of both groups."""
+        return runs_of([self.left, self.right])
+
+    @property
     def settings(self) -> dict[str, tuple[object, object]]:
         """The left and right values of each key that differs. None stands for an absent key."""
         left, right = self.left.runs[0], self.right.runs[0]
@@ -108,7 +116,7 @@ def _default_keys(runs: Runs) -> list[str]:
     """Return the keys to compare at each point of a study's grid: the world, the label, the protocol, or none."""
     if _varies_at_every_point(runs, ["run.world"]):
         return ["run.world"]
-    if all(run.has_label for run in runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
+    if have_labels(runs) and len(partition(runs, ["label"])) > 1 and factors(runs, ["label"]):
         return ["label"]
     protocols = [key for key in factors(runs) if selects_protocol(runs, key)]
     return protocols if _varies_at_every_point(runs, protocols) else []
@@ -143,17 +151,20 @@ def pair_by(runs: Runs, by: Sequence[str] = ()) -> tuple[list[Pair], list[Diagno
     settings = group_runs(runs, [*keys, *factors(runs, keys)])
     labels = {run.place: group.label for group in settings for run in group.members}
     for stratum in group_runs(runs, factors(runs, keys)):
-        first, *others = (
-            RunGroup(labels[group.runs[0].place], group.runs) for group in group_runs(stratum.members, keys)
-        )
-        pairs += [(first, other) for other in others]
-        unpaired += [] if others else [first.label]
+        parts = group_runs(stratum.members, keys)
+        first, *others = [RunGroup(labels[part.runs[0].place], part.runs) for part in parts]
+        for other in others:
+            pairs.append((first, other))
+        if not others:
+            unpaired.append(first.label)
     names = ", ".join(keys)
     if not pairs:
         raise AnalysisError(
             f"{names}: no two settings differ in this alone; the runs differ in {', '.join(factors(runs)) or 'seeds'}"
         )
-    warnings = [Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}")] if unpaired else []
+    warnings = []
+    if unpaired:
+        warnings.append(Diagnostic("excluded-runs", names, f"no partner for {'; '.join(unpaired)}"))
     if by and not set(STUDY_KEYS) & set(by):
         related = (*HASH_KEYS, *(key.partition(".")[0] for key in by))
         differing = {key for left, right in pairs for key in _differing_keys(left, right)}
@@ -177,15 +188,18 @@ def pair_sides(left: Runs, right: Runs) -> Pair:
 
 def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]:
     """Test the metrics `keys` in every pair of groups: by default the main ones, or "all". Raises AnalysisError."""
-    metrics = _select_metrics(RunGroup("", [run for pair in pairs for group in pair for run in group.runs]), keys)
+    metrics = _select_metrics(RunGroup("", runs_of(chain(*pairs))), keys)
     comparisons = []
     for left, right in pairs:
         shared = set(left.repetitions) & set(right.repetitions)
         is_complete = shared == {*left.repetitions, *right.repetitions}
         # The settings of a study have the same repetitions, except for failed runs.
         paired = is_complete or (bool(left.runs[0].setting) and len(shared) > 1)
-        samples = [(metric, left.values(metric.key), right.values(metric.key)) for metric in metrics]
-        rows = [metric_difference(metric, a, b, paired) for metric, a, b in samples if a or b]
+        rows = []
+        for metric in metrics:
+            samples = left.values(metric.key), right.values(metric.key)
+            if any(samples):
+                rows.append(metric_difference(metric, *samples, paired))
         comparisons.append(Comparison(left, right, paired, rows))
     return corrected(comparisons)
 
@@ -195,12 +209,11 @@ def corrected(comparisons: Sequence[Comparison]) -> list[Comparison]:
     p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
     test_count = sum(not math.isnan(p) for p in p_values)
     adjusted = iter(p_values)
-    return [
-        replace(
-            comparison, rows=[row._replace(p_holm=next(adjusted)) for row in comparison.rows], test_count=test_count
-        )
-        for comparison in comparisons
-    ]
+    results = []
+    for comparison in comparisons:
+        rows = [row._replace(p_holm=next(adjusted)) for row in comparison.rows]
+        results.append(replace(comparison, rows=rows, test_count=test_count))
+    return results
 
 
 def tested_metrics(comparisons: Sequence[Comparison]) -> list[Metric]:
@@ -213,11 +226,10 @@ def _select_metrics(group: RunGroup, keys: Sequence[str]) -> list[Metric]:
     for metric in named:
         if not group.values(metric.key):
             raise AnalysisError(f"{metric.key}: no run has a value for it; choose another one")
-    compared = [
-        metric
-        for metric in with_counters(key for run in group.runs for key in run.metrics)
-        if metric.compared and (metric.shown in ("always", "known") or any(group.values(metric.key).values()))
-    ]
+    compared = []
+    for metric in with_counters(key for run in group.runs for key in run.metrics):
+        if metric.compared and (metric.shown in ("always", "known") or any(group.values(metric.key).values())):
+            compared.append(metric)
     if keys:
         selected = named
         if "all" in keys:
@@ -234,7 +246,8 @@ def metric_difference(
     """Return the difference of a metric's values, without Holm's correction."""
     shared = left.keys() & right.keys()
     if paired and shared:  # the means must cover the same seeds as their difference
-        left, right = ({seed: sample[seed] for seed in sorted(shared)} for sample in (left, right))
+        left = {seed: left[seed] for seed in sorted(shared)}
+        right = {seed: right[seed] for seed in sorted(shared)}
     runs = len(shared) if paired else min(len(left), len(right))
     means = estimate(left.values()), estimate(right.values())
     return MetricDifference(metric, *means, difference(left, right, paired), runs)

@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from roamcast import validity
-from roamcast.analysis.comparison.confidence import Repetition
+from roamcast.analysis.comparison.confidence import Estimate, Repetition, estimate
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_names
 from roamcast.analysis.io.schema import column_name
@@ -59,6 +60,23 @@ class RunGroup:
             if not math.isnan(value := run.metrics.get(metric, math.nan)):
                 samples[run.repetition].append(value)
         return {repetition: math.fsum(values) / len(values) for repetition, values in samples.items()}
+
+    def estimate(self, metric: str) -> Estimate:
+        """Return a metric's mean over the repetitions."""
+        return estimate(self.values(metric).values())
+
+
+def runs_of(groups: Iterable[RunGroup]) -> list[RunSummary]:
+    """Return the runs of all these groups, in their order."""
+    runs: list[RunSummary] = []
+    for group in groups:
+        runs += group.runs
+    return runs
+
+
+def have_labels(runs: Runs) -> bool:
+    """Return whether all runs belong to the named curves of a study."""
+    return all(run.has_label for run in runs)
 
 
 def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
@@ -165,7 +183,9 @@ def format_value(value: object) -> str:
         return f"[{', '.join(map(format_value, value))}]"
     if isinstance(value, float):
         return f"{value:.15g}"
-    return "unset" if value is None else value if isinstance(value, str) else json.dumps(value, default=str)
+    if isinstance(value, str):
+        return value
+    return "unset" if value is None else json.dumps(value, default=str)
 
 
 def spellings(value: object) -> list[str]:
@@ -196,8 +216,9 @@ def check_runs(runs: Runs) -> list[Diagnostic]:
         diagnostics.append(_summarize_departures(departures, len(runs)))
     for code, items in by_code.items():
         for item, affected in list(items.items())[:MAX_REPEATS]:
-            where = f"{affected[0]} and {len(affected) - 1} more" if affected[1:] else str(affected[0])
-            key = item.key if len(affected) == len(runs) else f"{where}: {item.key}".removesuffix(": ")
+            key = item.key
+            if len(affected) < len(runs):
+                key = f"{enumerate_briefly(affected, 1)}: {key}".removesuffix(": ")
             diagnostics.append(replace(item, key=key))
         if len(items) > MAX_REPEATS:
             diagnostics.append(Diagnostic(code, "", f"{len(items) - MAX_REPEATS} more are in the table `warnings`"))
@@ -224,11 +245,11 @@ def _is_used_elsewhere(key: str, runs: Runs) -> bool:
 
 def check_validity(runs: Runs) -> list[Diagnostic]:
     """Return a warning for each real-time run that its machine disturbed."""
-    return [
-        Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}")
-        for run in runs
-        if run.invalid_because
-    ]
+    warnings = []
+    for run in runs:
+        if run.invalid_because:
+            warnings.append(Diagnostic("invalid-run", str(run), f"NOT VALID: {validity.explain(run.invalid_because)}"))
+    return warnings
 
 
 def _all_keys(runs: Runs) -> list[str]:

@@ -10,7 +10,7 @@ import statistics
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition, varying_keys
+from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, have_labels, partition, varying_keys
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import distinct
 from roamcast.diagnostics import Diagnostic
@@ -35,7 +35,7 @@ def pool_files(runs: Runs, named: Sequence[str]) -> Runs:
     has_one_seed = len(partition(runs, factors(runs))) == len(distinct(runs))
     if not named and not (others and has_one_seed and "mobility.trace" in file_keys):
         return runs
-    labels = ["label"] if all(run.has_label for run in runs) else []
+    labels = ["label"] if have_labels(runs) else []
     points = partition(runs, [*named, *others, *labels])
     if any(len(partition(point, file_keys)) < MIN_FILES for point in points):
         return runs

@@ -71,10 +71,10 @@ class RowMetric(NamedTuple):
     @property
     def selection(self) -> str:
         """The conditions in words, such as ", cause radio", or an empty string."""
-        return "".join(
-            f", {name.replace('_', ' ')} {' or '.join(map(format_value, values))}"
-            for name, values in self.conditions.items()
-        )
+        text = ""
+        for name, values in self.conditions.items():
+            text += f", {name.replace('_', ' ')} {' or '.join(map(format_value, values))}"
+        return text
 
     @property
     def quantity(self) -> str:
@@ -137,8 +137,10 @@ def phase_keys(selection: str, runs: Runs = ()) -> dict[str, str]:
 def _own_phase_keys(key: str, runs: Runs) -> dict[str, str]:
     """Return the metric of each phase that the parts of these runs have marked, in the order of their first starts."""
     metric = parse(key)
-    found = (_selected_rows(run, metric, ["name", "began"]) for run in runs)
-    names = [name for rows in found if rows for name in rows.sort_by("began")["name"].unique().to_pylist()]
+    names = []
+    for run in runs:
+        if rows := _selected_rows(run, metric, ["name", "began"]):
+            names += rows.sort_by("began")["name"].unique().to_pylist()
     if not names:
         raise AnalysisError(f"{key}: no part of these runs has marked such a phase; see docs/reference/parts.md")
     others = [option for option in key.split(":") if not option.startswith("name=")]
@@ -238,20 +240,24 @@ def _selected_rows(run: RunSummary, metric: RowMetric, columns: Sequence[str]) -
 
 def read_samples(runs: Runs, metric: RowMetric) -> Samples:
     """Return the values of the selected rows of each run. Raises AnalysisError."""
-    values = [read_values(run, metric) for run in runs]
-    present = [own for own in values if own is not None]
-    if not present:
+    samples: list[np.ndarray | None] = []
+    stored = total = lacking = 0
+    for run in runs:
+        values = read_values(run, metric)
+        if values is None:
+            samples.append(None)
+            continue
+        known = values[~np.isnan(values)]
+        is_unknown = len(known) == 0 < len(values) and metric.statistic != "count"  # Its sum is not 0.
+        samples.append(None if is_unknown else known)
+        stored += 1
+        total += len(values)
+        lacking += len(values) - len(known)
+    if not stored:
         remedy = "analyse their run directories again, or repeat `roamcast sweep` with another `out=`"
         raise AnalysisError(f"{metric.key}: these runs were stored without the table {metric.table}; {remedy}")
-    total = sum(map(len, present))
     if metric.conditions and not total:
         raise AnalysisError(f"{metric.key}: no run has such a row; docs/reference/tables.md lists the values")
-    samples = []
-    for own in values:
-        known = None if own is None else own[~np.isnan(own)]
-        is_unknown = own is not None and len(own) > 0 and np.isnan(own).all()  # its sum is not 0
-        samples.append(None if is_unknown and metric.statistic != "count" else known)
-    lacking = sum(int(np.isnan(own).sum()) for own in present)
     return Samples(metric, samples, total, lacking)
 
 

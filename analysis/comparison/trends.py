@@ -10,7 +10,7 @@ import numpy as np
 
 from roamcast.analysis.comparison.compare import Comparison, corrected, metric_difference, selects_protocol
 from roamcast.analysis.comparison.confidence import Repetition
-from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, group_runs, partition
+from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, group_runs, have_labels, partition
 from roamcast.analysis.definitions.registry import Metric
 
 MIN_VALUES = 3  # With two, the trend is the ordinary comparison.
@@ -20,8 +20,11 @@ def find_trends(runs: Runs, metrics: Sequence[Metric]) -> list[Comparison]:
     """Return a comparison of the lowest and the highest value of each numeric key, while the other keys are equal."""
     trends = []
     for key, points in _lines(runs):
-        ends = [(metric, _fitted_ends(points, metric)) for metric in metrics]
-        rows = [metric_difference(metric, low, high, paired=True) for metric, (low, high) in ends if low]
+        rows = []
+        for metric in metrics:
+            low, high = _fitted_ends(points, metric)
+            if low:
+                rows.append(metric_difference(metric, low, high, paired=True))
         if any(row.runs > 1 for row in rows):
             trends.append(Comparison(points[0], points[-1], True, rows, trend_key=key))
     return corrected(trends)
@@ -29,7 +32,7 @@ def find_trends(runs: Runs, metrics: Sequence[Metric]) -> list[Comparison]:
 
 def line_keys(runs: Runs, key: str) -> list[str]:
     """Return the keys that must be equal along a trend over `key`. Other numbers may follow it, but no protocol."""
-    labels = ["label"] if all(run.has_label for run in runs) else []
+    labels = ["label"] if have_labels(runs) else []
     protocols = [other for other in factors(runs, labels) if selects_protocol(runs, other)]
     return [*labels, *protocols, *factors(runs, [*labels, *protocols, key])]
 

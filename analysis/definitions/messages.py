@@ -6,11 +6,13 @@ from typing import Any
 MAX_LISTED = 8
 
 
-def enumerate_briefly(items: Iterable[object]) -> str:
+def enumerate_briefly(items: Iterable[object], limit: int = MAX_LISTED) -> str:
     """Return the first items separated by commas, and the number of the others."""
-    texts = [str(item) for item in items]
-    omitted = len(texts) - MAX_LISTED
-    return ", ".join(texts[:MAX_LISTED]) + (f" and {omitted} more" if omitted > 0 else "")
+    texts = list(map(str, items))
+    listed = ", ".join(texts[:limit])
+    if len(texts) > limit:
+        listed += f" and {len(texts) - limit} more"
+    return listed
 
 
 def list_counts(counts: Mapping[Any, int]) -> str:

@@ -1,4 +1,4 @@
-"""The values of the outcomes' column `reason`, with their descriptions. loss_causes.py assigns them."""
+"""The reasons of losses (loss_causes.py), the parts of the budget and the purposes of messages, with descriptions."""
 
 from collections.abc import Collection
 from typing import TYPE_CHECKING
@@ -42,6 +42,13 @@ PARTS = {
     "carrying": "a path opened only after the publication, and nobody brought the event over it",
     "unknown": "the records do not show the step",
 }
+# What the messages of a disruption did. Each purpose has the columns PURPOSE_messages and PURPOSE_bytes.
+PURPOSES = {
+    "control": "tested the old link, found and opened the new one, or moved a client's buffer",
+    "reconciliation": "updated the routing tables",
+    "backfill": "offered, requested or carried the missed events",
+}
+
 # Descriptions for runs without recorded radio links, where these reasons may only mean "out of range".
 WITHOUT_RADIO = {
     "tree_repair": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",

@@ -2,22 +2,20 @@
 
 import math
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from roamcast.analysis.delivery.congestion import Congestion, find_congestion
 from roamcast.analysis.delivery.event import Event
+from roamcast.analysis.io.ingest import RecordSummary
+from roamcast.analysis.io.run import Run
 from roamcast.analysis.network import roaming, uptime
 from roamcast.analysis.network.forest import Forest, Hop, TreeStates
 from roamcast.analysis.network.intervals import Intervals, Tables, iter_rows
 from roamcast.analysis.network.modes import BroadcastTimes, suspensions
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.topologies.scenario.validation.stabilization import floods
-
-if TYPE_CHECKING:
-    from roamcast.analysis.io.ingest import RecordSummary
-    from roamcast.analysis.io.run import Run
 
 type LinkEnd = tuple[int, str]  # host and link
 # These kinds of record show that a host had the event.

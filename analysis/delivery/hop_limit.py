@@ -4,11 +4,8 @@ A hop is a radio link between two brokers that carries at least half of the broa
 a neighbor although it hears little. A roaming client counts as being at its broker.
 """
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from roamcast.analysis.delivery.event import PublishedEvent
-    from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.delivery.event import PublishedEvent
+from roamcast.analysis.delivery.state import NetworkState
 
 
 def hosts_within_limit(state: NetworkState, event: PublishedEvent) -> set[int] | None:

@@ -8,24 +8,21 @@ If the records do not decide, the cause is `unknown`.
 import math
 from bisect import bisect_left
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 import numpy as np
 
 from roamcast.analysis.definitions.reasons import NO_PATH_IN_LIFETIME, REASONS, SUBSCRIBER_DOWN, withheld_by
 from roamcast.analysis.delivery.congestion import RADIO_REPORT_INTERVAL
+from roamcast.analysis.delivery.event import Client, PublishedEvent
 from roamcast.analysis.delivery.evidence import EventTrace, Evidence, LinkProgress
 from roamcast.analysis.delivery.mesh import MIN_AIRTIME, NO_HOP, FailedHop, MeshTrace
+from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.network.forest import Hop
+from roamcast.analysis.network.medium import TransmissionIndex
 from roamcast.analysis.network.reachability import ContactGraph
 from roamcast.analysis.network.routing import TableHop
+from roamcast.analysis.network.transmission import Transmission
 from roamcast.node.schema import messages
-
-if TYPE_CHECKING:
-    from roamcast.analysis.delivery.event import Client, PublishedEvent
-    from roamcast.analysis.delivery.state import NetworkState
-    from roamcast.analysis.network.forest import Hop
-    from roamcast.analysis.network.medium import TransmissionIndex
-    from roamcast.analysis.network.transmission import Transmission
 
 type Cause = tuple[str, str]  # the columns `reason` and `detail` of the outcomes
 

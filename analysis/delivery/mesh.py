@@ -6,13 +6,10 @@ time of publication. A failed transmission matters only if it went into that reg
 
 from collections import defaultdict
 from collections.abc import Iterable, Set
-from typing import TYPE_CHECKING
 
 from roamcast.analysis.definitions.reasons import withheld_by
-
-if TYPE_CHECKING:
-    from roamcast.analysis.delivery.event import PublishedEvent
-    from roamcast.analysis.delivery.state import NetworkState
+from roamcast.analysis.delivery.event import PublishedEvent
+from roamcast.analysis.delivery.state import NetworkState
 
 MIN_AIRTIME = 1e-6  # s; the resolution of records. A fault in the instant of sending still hits the frame.
 type FailedHop = tuple[int | None, int | None]  # the columns `near` and `far` of the outcomes

@@ -10,25 +10,22 @@ from collections import defaultdict
 from collections.abc import Sequence
 from functools import cached_property, lru_cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.delivery.mesh import MIN_AIRTIME
+from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.host_sets import holds
 from roamcast.analysis.disruptions.service import without_hosts
+from roamcast.analysis.disruptions.waits import Wait
+from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.network.intervals import iter_rows
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from roamcast.analysis.delivery.state import NetworkState
-    from roamcast.analysis.disruptions.waits import Wait
-    from roamcast.analysis.io.warehouse import RunTables
-    from roamcast.analysis.network.modes import BroadcastTimes
+from roamcast.analysis.network.modes import BroadcastTimes
 
 # A break explains a loss for this many times the time in flight. That is OLSR's TOP_HOLD_TIME (RFC 3626, section 18.3).
 MEMORY = 15

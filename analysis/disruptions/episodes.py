@@ -8,11 +8,9 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import filterfalse
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from roamcast.analysis.disruptions.host_sets import HostSet
-    from roamcast.analysis.disruptions.service import ServiceLink
+from roamcast.analysis.disruptions.host_sets import HostSet
+from roamcast.analysis.disruptions.service import ServiceLink
 
 type Span = tuple[float, float]  # a start and an end
 

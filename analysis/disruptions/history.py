@@ -1,20 +1,17 @@
 """Finds the episodes of a run, in whichever world it ran."""
 
 from collections.abc import Collection
-from typing import TYPE_CHECKING
 
 import pandas as pd
 
 from roamcast.analysis.disruptions import service
+from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.evidence import RecordTimes
 from roamcast.analysis.disruptions.replay import find_episodes
+from roamcast.analysis.io.run import Run
 from roamcast.analysis.network import modes, roaming, uptime
-
-if TYPE_CHECKING:
-    from roamcast.analysis.disruptions.episodes import Episode
-    from roamcast.analysis.io.run import Run
-    from roamcast.analysis.network.intervals import Intervals, Tables
-    from roamcast.analysis.network.outsiders import Outsiders
+from roamcast.analysis.network.intervals import Intervals, Tables
+from roamcast.analysis.network.outsiders import Outsiders
 
 STARTUP_SPREAD = 5.0  # s; real nodes that start within this time of the first belong to the common start-up
 

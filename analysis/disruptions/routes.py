@@ -6,18 +6,16 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+import pandas as pd
+
+from roamcast.analysis.disruptions.episodes import Episode, Gap
 from roamcast.analysis.network.intervals import iter_rows
+from roamcast.analysis.network.modes import BroadcastTimes
 from roamcast.analysis.network.routing import FilterSet, Hop, RoutingTables
 from roamcast.analysis.stabilization.probes import probe_sets
 from roamcast.analysis.stabilization.recovery_time import MAX_FILTERS
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from roamcast.analysis.disruptions.episodes import Episode, Gap
-    from roamcast.analysis.network.modes import BroadcastTimes
 
 EVERYTHING: FilterSet = -1
 _DOWN, _LINK, _ROUTES, _WATCH = range(4)  # the order within one instant

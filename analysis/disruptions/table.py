@@ -3,20 +3,18 @@
 import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pandas as pd
 
+from roamcast.analysis.disruptions.costs import Costs
 from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, earliest, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
-
-if TYPE_CHECKING:
-    from roamcast.analysis.disruptions.costs import Costs
-    from roamcast.analysis.disruptions.routes import Watch
-    from roamcast.analysis.disruptions.waits import Wait
-    from roamcast.analysis.io.run import Run
-    from roamcast.analysis.network.modes import BroadcastTimes
+from roamcast.analysis.disruptions.routes import Watch
+from roamcast.analysis.disruptions.waits import Wait
+from roamcast.analysis.io.run import Run
+from roamcast.analysis.network.modes import BroadcastTimes
 
 type Row = dict[str, Any]
 _COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]

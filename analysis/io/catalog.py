@@ -414,4 +414,7 @@ def flatten(table: object, prefix: str = "") -> dict[str, Any]:
         children = {f"{prefix}[{index}]": child for index, child in enumerate(table)}
     else:
         return {prefix: table}
-    return {key: value for name, child in children.items() for key, value in flatten(child, name).items()}
+    flat: dict[str, Any] = {}
+    for name, child in children.items():
+        flat |= flatten(child, name)
+    return flat

@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.io import study_table
 from roamcast.analysis.io.filesystem import AnyPath
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
@@ -55,9 +56,8 @@ def separate_keys(runs: Sequence[tuple[Marker, Collection[str]]]) -> list[dict[s
 
 def separation_warning(renamed: Mapping[str, str]) -> Diagnostic:
     """Return the warning for a run whose metrics have got other keys."""
-    names = ", ".join(list(renamed.values())[:MAX_NAMED_METRICS])
-    more = f" and {len(renamed) - MAX_NAMED_METRICS} more" if len(renamed) > MAX_NAMED_METRICS else ""
-    message = f"later runs have other definitions of some metrics, so the earlier ones are kept apart: {names}{more}"
+    names = enumerate_briefly(renamed.values(), MAX_NAMED_METRICS)
+    message = f"later runs have other definitions of some metrics, so the earlier ones are kept apart: {names}"
     return Diagnostic("earlier-format", "", message)
 
 

@@ -17,6 +17,7 @@ from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import RunUpgrade
 
+CLEAN_OUTCOMES = ("complete", "interrupted")  # after which a run has all its records
 SUMMARY_FILE = "summary.json"  # in the run directory
 REPORT_FILE = "report.html"
 _RECORD_FILE = re.compile(r"(0|[1-9][0-9]*)\.jsonl")
@@ -150,9 +151,7 @@ class Run:
     @property
     def treeless(self) -> bool:
         """Whether the hosts keep no tree."""
-        if self.middleware:
-            return True
-        return bool(self._setting("node", "tree") == "none")
+        return bool(self.middleware or self._setting("node", "tree") == "none")
 
     @property
     def retransmits(self) -> bool:
@@ -199,7 +198,7 @@ class Run:
     @property
     def ended_cleanly(self) -> bool:
         """Whether the run shut down normally, and so wrote all its records."""
-        return self.manifest.get("outcome") in ("complete", "interrupted")
+        return self.manifest.get("outcome") in CLEAN_OUTCOMES
 
     @property
     def invalid_because(self) -> list[str]:
@@ -319,9 +318,8 @@ def _with_record_files(run: Run) -> Run:
     hosts = run.hosts
     if run.world == "field":  # testers choose their ids freely
         given = run.manifest.get("names", {})
-        hosts = {
-            host: given.get(str(host), str(host)) for host in sorted(recorded.union(run.manifest.get("nodes", ())))
-        }
+        known = recorded.union(run.manifest.get("nodes", ()))
+        hosts = {host: given.get(str(host), str(host)) for host in sorted(known)}
     logs = [folder / f"{host}.jsonl" for host in hosts if host in recorded]
     has_world = world.is_file()
     return replace(

@@ -15,12 +15,12 @@ import pyarrow as pa
 from roamcast.analysis.definitions.registry import BUILTIN_METRICS
 from roamcast.analysis.io import catalog
 from roamcast.analysis.io.catalog import RunSummary
+from roamcast.analysis.io.run import CLEAN_OUTCOMES
 from roamcast.analysis.io.schema import arrow_schema, column_name
 from roamcast.migrations.tables import is_earlier
 
 # In `run_settings`, this precedes a study's parameter, since a name such as `speed` also occurs in other tables.
 PARAMETER_PREFIX = "parameter_"
-CLEAN_OUTCOMES = ("complete", "interrupted")  # after which a run has all its records
 type Row = dict[str, Any]
 
 

@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcast.analysis.definitions.purposes import PURPOSES
-from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.analysis.definitions.reasons import PARTS, PURPOSES
 from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
 from roamcast.node.schema import records as record_kinds

@@ -172,9 +172,8 @@ def _group(name: str, pairs: pa.Table) -> pa.Table:
     functions = dict.fromkeys(_SUMS, "sum")
     if name in _WITH_LATENCY:
         functions["latency"] = "list"
-    return (
-        pairs.group_by(keys, use_threads=False).aggregate(list(functions.items())).rename_columns([*keys, *functions])
-    )
+    groups = pairs.group_by(keys, use_threads=False).aggregate(list(functions.items()))
+    return groups.rename_columns([*keys, *functions])
 
 
 def _merge(name: str, parts: Sequence[pa.Table]) -> pd.DataFrame:

@@ -7,13 +7,15 @@ analysis has.
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
+from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
+from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.disruptions.interruptions import interruption_facts
 from roamcast.analysis.io.ingest import to_frame
+from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
-from roamcast.analysis.metrics.unmeasured import without_unmeasured
 from roamcast.analysis.network import modes, parts, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
@@ -26,6 +28,15 @@ if TYPE_CHECKING:
     from roamcast.analysis.metrics.result import RunResult
     from roamcast.analysis.metrics.window import WindowSums
     from roamcast.analysis.network.intervals import Tables
+
+# A run may be unable to measure these metrics. Their formulas would give 0, which a reader would take for a result.
+_NEED_A_TREE = (
+    *("repairs", "merges", "elections", "links_*", "outage_*", "tables_repaired", "ordering_abandoned", "duplicates"),
+    *("normalized_cost", "reconciliation_*", "messages_reconcile", "bytes_reconcile"),
+)
+_NEED_RADIO_LINKS = ("beyond_bound", "lost_partitioned", "lost_weak_link", "lost_no_end_to_end_path")
+_NEED_NODES = ("hops_mean", "path_stretch", "recovered_in_time", "gap_notices", "message_fragments")
+_SEEN_WITHOUT_NODES = {"partitioned", "weak_link", "no_end_to_end_path", "late", "unknown"}  # the reasons of losses
 
 
 class Measurements(NamedTuple):
@@ -218,3 +229,18 @@ def _optional(result: RunResult) -> Iterator[object]:
 
 
 ANALYSIS_FACTS = (_losses, _waits, _connectivity, _optional)
+
+
+def without_unmeasured(metrics: Mapping[str, float], config: MeasurementConfig, has_nodes: bool) -> dict[str, float]:
+    """Return the metrics with NaN for those that need what the run lacks. A middleware runs without our nodes."""
+    patterns: list[str] = []
+    if config.treeless or math.isclose(metrics.get("broadcast_share", 0), 1):
+        patterns += _NEED_A_TREE
+    if not config.radio_known:
+        patterns += _NEED_RADIO_LINKS
+    if not has_nodes:
+        patterns += _NEED_NODES
+        unseen = [f"lost_{reason}" for reason in REASONS.keys() - _SEEN_WITHOUT_NODES]
+        patterns += [key for key in unseen if not metrics[key]]  # A publisher that went down is seen all the same.
+    unmeasured = [key for key in metrics if any(fnmatchcase(key, pattern) for pattern in patterns)]
+    return {**metrics, **dict.fromkeys(unmeasured, math.nan)}

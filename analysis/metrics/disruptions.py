@@ -1,13 +1,11 @@
 """The facts that follow from the table `disruptions`."""
 
 import math
-from typing import TYPE_CHECKING
+
+import pandas as pd
 
 from roamcast.analysis.definitions.facts import Outages
 from roamcast.analysis.metrics.survival import survival, survival_quantile
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 PROMPT = 2.0  # s; the target time for a repair
 

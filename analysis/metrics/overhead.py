@@ -74,15 +74,12 @@ def drops(sums: WindowSums) -> pd.DataFrame:
 
 def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
     """Count normal protocol events. `counts` has the records by kind, and `sent` is from `by_type`."""
+    is_fragment = sent["type"].isin(["CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT"])
     return Protocol(
         links_abandoned=counts.get("link_abandoned", 0),
         tables_repaired=counts.get("table_resynced", 0),
         ordering_abandoned=counts.get("ordering_abandoned", 0),
-        fragments=int(
-            sent.loc[
-                sent["type"].isin(["CHANNEL_FRAGMENT", "CHANNEL_EVENT_FRAGMENT", "BROADCAST_FRAGMENT"]), "messages"
-            ].sum()
-        ),
+        fragments=int(sent.loc[is_fragment, "messages"].sum()),
     )
 
 

@@ -171,10 +171,11 @@ def _tree_ends(ends: pd.DataFrame, uptime: pd.DataFrame) -> pd.DataFrame:
     ends = _until_stop(ends, "near", uptime)[["link", "near", "far", "up", "down"]]
     closed = {(link, near): down for link, near, down in iter_rows(ends, "link", "near", "down")}
     stops = set(iter_rows(uptime, "node", "down"))
-    downs = [
-        max(down, closed.get((link, far), down)) if (near, down) in stops else down
-        for link, near, far, down in iter_rows(ends, "link", "near", "far", "down")
-    ]
+    downs = []
+    for link, near, far, down in iter_rows(ends, "link", "near", "far", "down"):
+        if (near, down) in stops:
+            down = max(down, closed.get((link, far), down))
+        downs.append(down)
     return ends.assign(down=np.array(downs, dtype=float))
 
 

@@ -2,15 +2,12 @@
 
 import json
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import pandas as pd
 
+from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import Window, mark_times
-
-if TYPE_CHECKING:
-    from roamcast.analysis.io.warehouse import RunTables
 
 
 def write_part_tables(tables: RunTables, window: Window) -> None:

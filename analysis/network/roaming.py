@@ -64,17 +64,10 @@ def attachments(tables: Tables, uptime: pd.DataFrame, end: float) -> pd.DataFram
 
     `link` has the form "@device-broker.attach_sequence".
     """
-    rows = [
-        (
-            move.node,
-            move.broker,
-            move.t,
-            down,
-            move.attach_sequence,
-            f"@{move.node}-{move.broker}.{move.attach_sequence}",
-        )
-        for move, down in _with_ends(tables["device_attached"], tables["device_detached"], ["node"], uptime, end)
-    ]
+    rows = []
+    for move, down in _with_ends(tables["device_attached"], tables["device_detached"], ["node"], uptime, end):
+        link = f"@{move.node}-{move.broker}.{move.attach_sequence}"
+        rows.append((move.node, move.broker, move.t, down, move.attach_sequence, link))
     types = _SESSION | {"attach_sequence": "int64", "link": "object"}
     return pd.DataFrame(rows, columns=list(types)).astype(types)
 
@@ -145,12 +138,10 @@ def moves(
     frame["admission_delay"] = admissions["seconds"].astype(float)
     frame["timed_out"] = admissions["timed_out"].reindex(frame.index).eq(True)
 
-    device_attached = tables["device_attached"][["node", "t", "attach_sequence", "detached_seconds"]].rename(
-        columns={"node": "device", "t": "at"}
-    )
-    frame = frame.merge(device_attached, on=["device", "attach_sequence", "at"], how="left").sort_values(
-        ["device", "at"], ignore_index=True
-    )
+    keys = ["device", "attach_sequence", "at"]
+    attached = tables["device_attached"].rename(columns={"node": "device", "t": "at"})
+    frame = frame.merge(attached[[*keys, "detached_seconds"]], on=keys, how="left")
+    frame = frame.sort_values(["device", "at"], ignore_index=True)
     same_incarnation = frame["device"].eq(frame["device"].shift()) & frame["detached_seconds"].notna()
     frame["moved"] = same_incarnation & frame["broker"].ne(frame["broker"].shift())
     frame["ping_pong"] = _ping_pongs(frame)
@@ -208,7 +199,10 @@ def roaming_facts(
         return None
     control = int(sent.loc[sent["type"].isin(CONTROL), "messages"].sum())
     measured = within(moves, window, "at")
-    handoffs, ping_pongs = (int(measured[name].sum()) if hands_off else 0 for name in ("moved", "ping_pong"))
+    handoffs = ping_pongs = 0
+    if hands_off:
+        handoffs = int(measured["moved"].sum())
+        ping_pongs = int(measured["ping_pong"].sum())
     dropped = counts.get("buffer_dropped", 0) + counts.get("publication_dropped", 0)
     return Roaming(measured, handoffs, control, dropped, ping_pongs)
 
@@ -217,18 +211,16 @@ def by_speed(moves: pd.DataFrame) -> list[dict[str, object]]:
     """Summarize the changes of broker in each bin of SPEEDS, followed by those of unknown speed. Times are in s."""
     moved = moves[moves["moved"]]
     labels = [f"{low:g} and more" if math.isinf(high) else f"{low:g} to {high:g}" for low, high in pairwise(SPEEDS)]
-    bins = (
-        pd.cut(moved["speed"], SPEEDS, right=False, labels=labels).cat.add_categories("not known").fillna("not known")
-    )
-    return [
-        {
-            "speed": label,
-            "moves": len(group),
-            **{name: float(group[name].dropna().median()) for name in ("detached_seconds", "admission_delay", "first")},
-            "first_p95": float(group["first"].quantile(0.95)),
-            "fetched": float(group["fetched"].mean()),
-            "duplicates": float(group["duplicates"].mean()),
-            "timed_out": int(group["timed_out"].sum()),
-        }
-        for label, group in moved.groupby(bins, observed=True)
-    ]
+    bins = pd.cut(moved["speed"], SPEEDS, right=False, labels=labels)
+    bins = bins.cat.add_categories("not known").fillna("not known")
+    rows = []
+    for label, group in moved.groupby(bins, observed=True):
+        row: dict[str, object] = {"speed": label, "moves": len(group)}
+        for name in ("detached_seconds", "admission_delay", "first"):
+            row[name] = float(group[name].dropna().median())
+        row["first_p95"] = float(group["first"].quantile(0.95))
+        row["fetched"] = float(group["fetched"].mean())
+        row["duplicates"] = float(group["duplicates"].mean())
+        row["timed_out"] = int(group["timed_out"].sum())
+        rows.append(row)
+    return rows

@@ -10,15 +10,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial, reduce
 from itertools import groupby
 from operator import or_
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
+import pandas as pd
+
+from roamcast.analysis.network.intervals import Intervals
 from roamcast.analysis.network.routing import ExpectedRoutes, Routing, RoutingTables, TableHop
 from roamcast.node.schema.record_values import TABLE_POLL
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from roamcast.analysis.network.intervals import Intervals
 
 # Tables can look correct while a change's last messages are still in transit, or not yet sampled.
 IN_TRANSIT = 2 * TABLE_POLL  # s
@@ -49,11 +47,11 @@ class MissingRoutes:
     def blocks(self, filters: Iterable[str], path: Iterable[TableHop], at: float) -> bool:
         """Return whether a hop on the path lacked a route at `at` (s) for an event that matches these filters."""
         probes = _union(self._probes_by_filter.get(key, 0) for key in filters)
-        return any(
-            error.probes & probes and error.up - TABLE_POLL <= at <= error.down
-            for hop in path
-            for error in self._by_hop.get(hop, ())
-        )
+        for hop in path:
+            for error in self._by_hop.get(hop, ()):
+                if error.probes & probes and error.up - TABLE_POLL <= at <= error.down:
+                    return True
+        return False
 
 
 def find_errors(
@@ -72,13 +70,13 @@ def find_errors(
             change()
         if at >= watched:
             replay.check(at, injected)
-    return [
-        error._replace(
-            blamed=(error.blamed and error.down > first_fault) or first_fault <= error.up < min(error.down, end) - lag
-        )
-        for error in replay.errors()
-        if error.up < error.down
-    ]
+    errors = []
+    for error in replay.errors():
+        outlasts_fault = error.blamed and error.down > first_fault
+        is_overdue = first_fault <= error.up < min(error.down, end) - lag
+        if error.up < error.down:
+            errors.append(error._replace(blamed=outlasts_fault or is_overdue))
+    return errors
 
 
 def _steps(replay: TableReplay, tables: Mapping[str, pd.DataFrame], intervals: Intervals) -> Iterator[Step]:

@@ -1,13 +1,10 @@
 """Index and join for closed time intervals. The cost grows with the result, not with the length of the run."""
 
 from bisect import bisect_right
-from typing import TYPE_CHECKING
+from typing import Any
 
 import numpy as np
-
-if TYPE_CHECKING:
-    import pandas as pd
-from typing import Any
+import pandas as pd
 
 type Window = tuple[float, float]  # the start and the end of the measurement, in s
 
@@ -25,9 +22,9 @@ def within(rows: pd.DataFrame, window: Window, column: str = "t") -> pd.DataFram
     return rows[in_window(rows[column], window)]
 
 
-def mark_times(rows: pd.DataFrame, window: Window, column: str = "t") -> pd.DataFrame:
-    """Return the rows with the column `in_window`, which is true where the time in `column` is in the window."""
-    return rows.assign(in_window=in_window(rows[column], window))
+def mark_times(rows: pd.DataFrame, window: Window) -> pd.DataFrame:
+    """Return the rows with the column `in_window`, which is true where the time `t` is in the window."""
+    return rows.assign(in_window=in_window(rows["t"], window))
 
 
 def mark_intervals(rows: pd.DataFrame, window: Window) -> pd.DataFrame:

@@ -3,7 +3,9 @@
 The protocol is that of cugola-murphy-picco-mobile-environment, section 5.1.1.
 """
 
+import math
 from collections import Counter
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -56,10 +58,9 @@ def repairs(tables: Tables, window: Window) -> pd.DataFrame:
     Repairs count if they began in the window. Those that never ended have the outcome "open".
     """
     ended = _begun_within(tables["repair_ended"], window)
-    rows = [
-        (cause, outcome, len(seconds), *np.percentile(seconds, [50, 95, 100]))
-        for (cause, outcome), seconds in ended.groupby(["cause", "outcome"])["seconds"]
-    ]
+    rows = []
+    for (cause, outcome), seconds in ended.groupby(["cause", "outcome"])["seconds"]:
+        rows.append((cause, outcome, len(seconds), *np.percentile(seconds, [50, 95, 100])))
     unfinished = Counter(within(tables["repair_started"], window)["cause"]) - Counter(ended["cause"])
     rows += [(cause, "open", count, np.nan, np.nan, np.nan) for cause, count in unfinished.items()]
     rows.sort(key=lambda row: (row[0], -row[2]))
@@ -125,16 +126,18 @@ def sample_shape(
             on_tree[samples, suspensions["node"].to_numpy(np.int64)[active]] = False
         partitions, _ = _components(contacts, batch, hosts)
         fragments, link_counts = _components(links, batch, hosts)
-        for t, up, members, partition, fragment, link_count in zip(
-            batch, running, on_tree, partitions, fragments, link_counts, strict=True
-        ):
-            cycles = link_count - (hosts - len(set(fragment.tolist())))
-            radio = partition[members].tolist()
-            tree = fragment[members].tolist()
-            sizes = Counter(radio).values(), Counter(zip(radio, tree, strict=True)).values()
-            pairs = [sum(size * (size - 1) // 2 for size in group) for group in sizes]
-            rows.append((t, int(up.sum()), len(set(partition[up].tolist())), len(set(tree)), cycles, *pairs))
+        for index, t in enumerate(batch):
+            up = running[index]
+            cycles = link_counts[index] - (hosts - len(set(fragments[index].tolist())))
+            radio = partitions[index, on_tree[index]].tolist()
+            tree = fragments[index, on_tree[index]].tolist()
+            pairs = _equal_pairs(radio), _equal_pairs(zip(radio, tree, strict=True))
+            rows.append((t, int(up.sum()), len(set(partitions[index, up].tolist())), len(set(tree)), cycles, *pairs))
     return pd.DataFrame(rows, columns=["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"])
+
+
+def _equal_pairs(labels: Iterable[object]) -> int:
+    return sum(math.comb(size, 2) for size in Counter(labels).values())
 
 
 def _sample_times(end: float) -> np.ndarray:

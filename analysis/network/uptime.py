@@ -230,11 +230,11 @@ def truncated_logs(run: Run, records: RecordSummary, uptime: pd.DataFrame, trunc
     """
     stopped = dict(sorted(iter_rows(uptime, "node", "down")))
     tolerance = MAX_FINAL_GAP * _longest_interval(run)
-    return {
-        host: records.last_by_node[host]
-        for host in sorted(_reporting_hosts(run, records) - set(truncated["node"]))
-        if records.last_by_node[host] < min(stopped.get(host, 0.0), run.ended) - tolerance
-    }
+    ends = {}
+    for host in sorted(_reporting_hosts(run, records) - set(truncated["node"])):
+        if records.last_by_node[host] < min(stopped.get(host, 0.0), run.ended) - tolerance:
+            ends[host] = records.last_by_node[host]
+    return ends
 
 
 def _reporting_hosts(run: Run, records: RecordSummary) -> set[int]:

@@ -22,8 +22,7 @@ from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.io.summaries import AGGREGATES, COUNTED, KEPT, summarize_records
 from roamcast.analysis.metrics import aggregate, flows, overhead, returns
-from roamcast.analysis.metrics.collect import Measurements, collect_facts
-from roamcast.analysis.metrics.unmeasured import without_unmeasured
+from roamcast.analysis.metrics.collect import Measurements, collect_facts, without_unmeasured
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals

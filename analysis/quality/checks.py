@@ -139,12 +139,13 @@ def check_corruptions(
             "losses get other causes than `corrupted`, and the times to heal may be too short"
         )
         yield Diagnostic("healing-problem", "", message)
-    if missed := enumerate_briefly(
-        index
-        for index, fault in enumerate(scenario.get("faults", ()))
-        if (fault.get("action") == "corrupt" or "state_from" in fault) and index not in injected
-    ):
-        message = f"faults[{missed}] corrupted no host: none was drawn, or they were not running at the time"
+    missed = []
+    for index, fault in enumerate(scenario.get("faults", ())):
+        if (fault.get("action") == "corrupt" or "state_from" in fault) and index not in injected:
+            missed.append(index)
+    if missed:
+        listed = enumerate_briefly(missed)
+        message = f"faults[{listed}] corrupted no host: none was drawn, or they were not running at the time"
         yield Diagnostic("ineffective-fault", "", message)
 
 
@@ -200,9 +201,8 @@ def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
                 f"publication; {served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
             )
             yield Diagnostic("excluded-pairs", "", message)
-    if not result.run.radio_known and (
-        causes := sorted(WITHOUT_RADIO.keys() & set(result.breakdown.reasons["reason"]))
-    ):
+    causes = sorted(WITHOUT_RADIO.keys() & set(result.breakdown.reasons["reason"]))
+    if causes and not result.run.radio_known:
         message = (
             f"a loss that counts as {' or '.join(f'`{cause}`' for cause in causes)} may only mean that hosts were out "
             "of range: the radio links were not recorded"

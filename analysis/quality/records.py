@@ -99,11 +99,10 @@ def _missing_traffic(result: RunResult) -> Iterator[str]:
             f"{len(hosts)} hosts that left records did not report their traffic ({enumerate_briefly(hosts)}), so the "
             "overhead is too low"
         )
-    gaps = [
-        f"host {host} ({count} times, {longest:.1f} s at most)"
-        for host, (count, longest) in sorted(records.traffic_gaps.items())
-        if host not in run.roaming
-    ]
+    gaps = []
+    for host, (count, longest) in sorted(records.traffic_gaps.items()):
+        if host not in run.roaming:
+            gaps.append(f"host {host} ({count} times, {longest:.1f} s at most)")
     if gaps and not run.treeless:  # without beacons, a host may have no traffic to report
         yield (
             f"hosts stopped reporting their traffic for a while: {enumerate_briefly(gaps)}; they stalled, or some of "
@@ -123,10 +122,12 @@ def _missing_publications(result: RunResult) -> Iterator[str]:
 
 
 def _check_unknown_uptime(result: RunResult) -> Iterator[Diagnostic]:
-    if hosts := enumerate_briefly(
-        f"host {result.run.hosts.get(host, host)}" + (f" from {since:.1f} s on" if since else "")
-        for host, since in result.unknown_since.items()
-    ):
+    periods = []
+    for host, since in result.unknown_since.items():
+        periods.append(f"host {result.run.hosts.get(host, host)}")
+        if since:
+            periods[-1] += f" from {since:.1f} s on"
+    if hosts := enumerate_briefly(periods):
         message = f"the availability of {hosts} is unknown: availability and churn cover only the time with records"
         yield Diagnostic("missing-records", "", message)
 
@@ -138,14 +139,14 @@ def _check_unclean_stops(result: RunResult) -> Iterator[Diagnostic]:
     early = truncated[(truncated["t"] < run.ended - tolerance) | truncated["back"].notna()]
     early = early[~uptime.is_unknown(early["node"], early["t"], result.unknown_since)]
     if len(early):
-        hosts = enumerate_briefly(
-            _describe_end(row.node, row.t, run.ended)
-            + ("" if math.isnan(row.back) else f", and it is back at {row.back:.1f} s")
-            for row in early.sort_values(["t", "node"]).itertuples()
-        )
+        ends = []
+        for row in early.sort_values(["t", "node"]).itertuples():
+            ends.append(_describe_end(row.node, row.t, run.ended))
+            if not math.isnan(row.back):
+                ends[-1] += f", and it is back at {row.back:.1f} s"
         message = (
             f"nodes without a recorded end ({len(early)}), as after a power cut, count as down from their last "
-            f"record: {hosts}"
+            f"record: {enumerate_briefly(ends)}"
         )
         yield Diagnostic("truncated-records", "", message)
     interval = uptime.traffic_interval(run)

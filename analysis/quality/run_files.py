@@ -83,7 +83,7 @@ def _check_end(run: Run) -> Iterator[Diagnostic]:
     outcome = run.manifest.get("outcome", "running")
     if not run.manifest:
         yield Diagnostic("incomplete-run", "", "manifest.json is missing or unreadable: the run did not end cleanly")
-    elif outcome not in ("complete", "interrupted"):
+    elif not run.ended_cleanly:
         state = _UNFINISHED.get(outcome, f"the run did not end cleanly ({outcome}: {run.manifest.get('reason')})")
         yield Diagnostic("incomplete-run", "", f"{state}: its last records may be missing")
     if run.ended < run.duration:

@@ -1,14 +1,12 @@
 """Channel load and queueing over time, from the periodic records of the medium and of the nodes."""
 
 import math
-from typing import TYPE_CHECKING
 
 import numpy as np
 import pandas as pd
 import pyarrow as pa
 
-if TYPE_CHECKING:
-    from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.io.warehouse import RunTables
 
 MAX_BINS = 300
 REPORT_INTERVAL = 1.0  # s between the medium's records

@@ -6,7 +6,7 @@ from statistics import median
 from typing import NamedTuple
 
 from roamcast.analysis.definitions.messages import list_hosts
-from roamcast.analysis.definitions.purposes import PURPOSES
+from roamcast.analysis.definitions.reasons import PURPOSES
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.sequence_diagrams import MAX_MARKS
 from roamcast.analysis.sequences.replacements import Row
@@ -46,12 +46,13 @@ def _label(row: Row) -> str:
 
 
 def _with_texts(row: Row, names: Mapping[int, str]) -> Row:
+    cut_off_names = ""
+    if 0 < len(row["cut_off"]) <= sequence_text.MAX_NAMED:
+        cut_off_names = list_hosts(row["cut_off"], names)
     return row | {
         "label": _label(row),
         "title": sequence_text.title(row, names),
-        "cut_off_names": list_hosts(row["cut_off"], names)
-        if 0 < len(row["cut_off"]) <= sequence_text.MAX_NAMED
-        else "",
+        "cut_off_names": cut_off_names,
         "phases": sequence_text.phases(row),
         "messages": sequence_text.traffic(row, "messages"),
         "bytes": sequence_text.traffic(row, "bytes"),

@@ -131,11 +131,10 @@ def _encode_traces(traces: dict[str, Trace], selectable: set[str], names: Names)
             remaining -= size if entry["complete"] else 0
             sent = trace.transmissions if entry["complete"] else _abridge(trace.transmissions, trace.source)
             entry["not_forwarded"] = sorted(host for _, host, outcome, _ in trace.actions if outcome == "not_forwarded")
-            entry["actions"] = [
-                (ticks(t - start), host, outcome, detail and with_names(detail, names))
-                for t, host, outcome, detail in trace.actions
-                if outcome in ("dropped", "not_sent")
-            ]
+            entry["actions"] = []
+            for t, host, outcome, detail in trace.actions:
+                if outcome in ("dropped", "not_sent"):
+                    entry["actions"].append((ticks(t - start), host, outcome, detail and with_names(detail, names)))
             entry["sent"] = [_encode(one, one.receivers.items(), start) for one in sent]
         else:
             firsts = (one for one in trace.transmissions if "received" in one.receivers)

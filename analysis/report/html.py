@@ -158,7 +158,9 @@ def _draw_charts(
 
 
 def _bound_name(run: Run) -> str:
-    return OBSERVED_BOUND if run.links_observed else "physical bound" if run.radio_known else ""
+    if run.links_observed:
+        return OBSERVED_BOUND
+    return "physical bound" if run.radio_known else ""
 
 
 def _outcome(run: Run) -> dict[str, str]:
@@ -184,14 +186,10 @@ def _loss_rows(reasons: pd.DataFrame) -> list[dict[str, Any]]:
     """Return the most frequent details of each reason, and a row for its others. Details may name hosts."""
     reasons = reasons.sort_values("expected", ascending=False, kind="stable")
     is_listed = reasons.groupby("reason").cumcount() < MAX_DETAILS
-    rows = reasons[is_listed].to_dict("records") + [
-        {
-            "reason": reason,
-            "detail": f"{len(rest):,} others, in the table `outcomes`",
-            "expected": rest["expected"].sum(),
-        }
-        for reason, rest in reasons[~is_listed].groupby("reason")
-    ]
+    rows = reasons[is_listed].to_dict("records")
+    for reason, rest in reasons[~is_listed].groupby("reason"):
+        detail = f"{len(rest):,} others, in the table `outcomes`"
+        rows.append({"reason": reason, "detail": detail, "expected": rest["expected"].sum()})
     return [row | {"share": row["expected"] / reasons["expected"].sum()} for row in rows]
 
 
@@ -202,12 +200,11 @@ def _gap_rows(gaps: pd.DataFrame) -> list[dict[str, Any]]:
 
 def _overhead_rows(result: RunResult, sent: pd.DataFrame) -> list[dict[str, Any]]:
     start, end = result.run.window
-    return [
-        row
-        | compute_metrics(Sent(result.totals["remote"], int(row["messages"]), int(row["bytes"])))
-        | {"bytes_per_second": share(row["bytes"], end - start)}
-        for row in sent.to_dict("records")
-    ]
+    rows: list[dict[str, Any]] = sent.to_dict("records")
+    for row in rows:
+        row |= compute_metrics(Sent(result.totals["remote"], int(row["messages"]), int(row["bytes"])))
+        row["bytes_per_second"] = share(row["bytes"], end - start)
+    return rows
 
 
 def _delivery_rows(
@@ -219,7 +216,7 @@ def _delivery_rows(
         own[row[key]] = compute_metrics(delivery_facts(row, result.run.radio_known))
     everyone = churn.counts(key).to_dict("index") if churn else {}
     never_up = {"expected": 0, "delivered": 0, "ratio": None, "bound": None, "latency_median": None}
-    return [
-        own.get(value, never_up) | everyone.get(value, {}) | {"name": names.get(value, value)}
-        for value in everyone or own
-    ]
+    rows = []
+    for value in everyone or own:
+        rows.append(own.get(value, never_up) | everyone.get(value, {}) | {"name": names.get(value, value)})
+    return rows

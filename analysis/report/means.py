@@ -1,13 +1,13 @@
 """Export the mean, confidence interval and per-seed values of every metric, as JSON or CSV."""
 
 import json
+import math
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.comparison.confidence import CONFIDENCE
 from roamcast.analysis.definitions.registry import Metric, with_counters
-from roamcast.analysis.report.export_rows import describe, without_nan
 from roamcast.analysis.report.out_file import write_text
 from roamcast.analysis.report.text import Summary, notes_cell
 from roamcast.util import csv_export
@@ -52,3 +52,13 @@ def _row(summary: Summary, metric: Metric) -> dict[str, Any]:
     values = {str(seed): numbers[metric.key] for seed, numbers in zip(summary.seeds, summary.numbers, strict=True)}
     statistics = {"mean": mean.mean, "half_width": half_width, "low": low, "high": high, "n": mean.runs}
     return describe(metric) | without_nan(statistics) | {"values": without_nan(values)}
+
+
+def describe(metric: Metric) -> dict[str, Any]:
+    """Return the columns that identify a metric in an exported file."""
+    return {name: getattr(metric, name) or None for name in ("section", "label", "key", "form", "better")}
+
+
+def without_nan(row: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace NaN, which JSON lacks, with None."""
+    return {key: None if isinstance(value, float) and math.isnan(value) else value for key, value in row.items()}

@@ -1,6 +1,5 @@
 """The points of a figure: a metric's means over repetitions, or its paired differences, with 95 % intervals."""
 
-import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
@@ -90,7 +89,8 @@ def summarize(
     points = pd.DataFrame(rows, columns=["line", "x", "mean", "low", "high", "runs"]).astype({"x": runs[x].dtype})
     empty = points[points["mean"].isna()]
     missing = [f"{line}, {value_label(x, value)}".removeprefix(", ") for line, value in zip(empty["line"], empty["x"])]
-    missing += [f"runs without {x}"] if runs[x].isna().any() else []
+    if runs[x].isna().any():
+        missing.append(f"runs without {x}")
     points = points.dropna(subset="mean", ignore_index=True)
     if position is not None:
         measured = _group(runs, position, x, by)
@@ -104,19 +104,18 @@ def summarize(
 
 def _group(runs: pd.DataFrame, metric: str, x: str, by: list[str]) -> _Samples:
     labels = [", ".join(map(value_label, by, values)) for _, *values in runs[by].itertuples()]
-    return {
-        (label, value): rows.groupby("seed")[metric].mean().dropna().to_dict()
-        for label, line in runs.groupby(np.array(labels, dtype=object), sort=False)
-        for value, rows in line.groupby(x, sort=is_ordered(runs[x]), observed=True)
-    }
+    samples = {}
+    for label, line in runs.groupby(np.array(labels, dtype=object), sort=False):
+        for value, rows in line.groupby(x, sort=is_ordered(runs[x]), observed=True):
+            samples[label, value] = rows.groupby("seed")[metric].mean().dropna().to_dict()
+    return samples
 
 
 def _means(samples: _Samples, form: str) -> list[tuple[Any, ...]]:
     rows = []
     for point, values in samples.items():
         mean = estimate(values.values())
-        interval = mean.interval(form) if mean.runs > 1 else (math.nan, math.nan)
-        rows.append((*point, mean.mean, *interval, mean.runs))
+        rows.append((*point, *mean.columns("mean", form).values(), mean.runs))
     return rows
 
 

@@ -32,22 +32,18 @@ def mininet_script(run: Run) -> str | None:
 def provenance(run: Run) -> dict[str, str]:
     """Return the versions, the machine and the source of the movement, as far as they are known."""
     manifest = run.manifest
-    mobility = run.scenario.get("mobility", {})
-    commit = f", commit {manifest['commit']}" if manifest.get("commit") else ""
-    source = _trace(run) or f"model {mobility.get('model', '')}{', drawn from the seed' if moves_by_seed(run) else ''}"
+    version = manifest.get("roamcast", "unknown")
+    if manifest.get("commit"):
+        version += f", commit {manifest['commit']}"
     rows = {
-        "version": f"{manifest.get('roamcast', 'unknown')}{commit}",
+        "version": version,
         "world": world_label(run),
         "seed": str(run.seed),
-        "movement": f"{source}; saved as {CONTACTS if run.contacts_only else MOVEMENTS}"
-        if mobility
-        else "not recorded",
+        "movement": _movement(run),
         "trace": manifest.get("trace_summary") or manifest.get("trace_units"),
         "started": manifest.get("started"),
         "stopped": manifest.get("stopped"),
     }
-    if run.links_observed or run.links_only:
-        rows["movement"] = f"{_trace(run) or 'observed links'}; saved as {LINKS}"
     for name in ("machine", "packages"):
         rows[name] = ", ".join(f"{key} {value}" for key, value in (manifest.get(name) or {}).items())
     return {name: value for name, value in rows.items() if value}
@@ -83,6 +79,18 @@ def fidelity_rows(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[
                 yield name, f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.4g}"
             case _:
                 yield name, value or MISSING
+
+
+def _movement(run: Run) -> str:
+    if run.links_observed or run.links_only:
+        return f"{_trace(run) or 'observed links'}; saved as {LINKS}"
+    mobility = run.scenario.get("mobility")
+    if not mobility:
+        return "not recorded"
+    model = f"model {mobility.get('model', '')}"
+    if moves_by_seed(run):
+        model += ", drawn from the seed"
+    return f"{_trace(run) or model}; saved as {CONTACTS if run.contacts_only else MOVEMENTS}"
 
 
 def _trace(run: Run) -> str:

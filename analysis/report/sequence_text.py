@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from roamcast.analysis.definitions.purposes import PURPOSES
+from roamcast.analysis.definitions.reasons import PURPOSES
 from roamcast.analysis.disruptions.text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_cost, format_seconds
 from roamcast.analysis.report.trace_text import Names
@@ -135,7 +135,8 @@ def facts(
     if losses:
         most = Counter(losses).most_common()
         parts = [f"{_name(host, names)} ({count:,})" for host, count in most[:MAX_NAMED]]
-        parts += [f"and {len(most) - MAX_NAMED:,} more"] if len(most) > MAX_NAMED else []
+        if len(most) > MAX_NAMED:
+            parts.append(f"and {len(most) - MAX_NAMED:,} more")
         found.append(("lost at", ", ".join(parts)))
     return found
 
@@ -146,7 +147,9 @@ def describe_events(pairs: Sequence[Row], names: Names, limit: int | None = None
     for pair in sorted(pairs, key=lambda pair: pair["in_time"]):
         by_event[pair["event"]].append(pair)
     lines = [_describe_event(own, names) for own in list(by_event.values())[:limit]]
-    return lines + ([f"and {len(by_event) - len(lines):,} more events"] if len(lines) < len(by_event) else [])
+    if len(lines) < len(by_event):
+        lines.append(f"and {len(by_event) - len(lines):,} more events")
+    return lines
 
 
 def _describe_event(pairs: Sequence[Row], names: Names) -> str:

@@ -1,7 +1,7 @@
 """The metrics of one run or of several seeds as text. Over several runs, each is a mean with its 95 % interval."""
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -138,24 +138,23 @@ class Summary(Mapping[str, float]):
         if self.no_subscriber_stayed_up:
             headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
         headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
-        rows = [
-            self._row(m)
-            for m in known
-            if (m.key in headline or m not in BUILTIN_METRICS or (m.key in SAFETY and self[m.key]))
-            and _is_shown(m, self.estimate(m.key))
-        ]
-        losses = [m for m in known if m in BUILTIN_METRICS and m.section == "Lost" and self[m.key]]
+        rows = []
+        losses = []
+        for metric in known:
+            is_violation = metric.key in SAFETY and self[metric.key]
+            is_wanted = metric.key in headline or metric not in BUILTIN_METRICS or is_violation
+            if is_wanted and _is_shown(metric, self.estimate(metric.key)):
+                rows.append(self._row(metric))
+            if metric in BUILTIN_METRICS and metric.section == "Lost" and self[metric.key]:
+                losses.append(metric)
         losses.sort(key=lambda m: -self[m.key])
         if len(losses) <= MAX_LOSS_ROWS:
             return [*rows, *map(self._row, losses)]
         frequent = losses[: MAX_LOSS_ROWS - 1]
         rare = losses[MAX_LOSS_ROWS - 1 :]
         rest = estimate(sum(numbers[m.key] for m in rare) for numbers in self.numbers)
-        return [
-            *rows,
-            *map(self._row, frequent),
-            ("Lost", f"{len(rare)} other reasons", format_estimate(rest, "count"), ""),
-        ]
+        others = "Lost", f"{len(rare)} other reasons", format_estimate(rest, "count"), ""
+        return [*rows, *map(self._row, frequent), others]
 
     def rows(self) -> list[Row]:
         """Return the rows of the full table."""
@@ -178,15 +177,14 @@ class Summary(Mapping[str, float]):
 
     def _explanation(self, metric: Metric, value: Estimate) -> str:
         """Runs without a value are often the worst ones, so the row says when the mean omits some."""
-        fewer = f"only {value.runs} of {len(self.numbers)} runs have it" if 0 < value.runs < len(self.numbers) else ""
-        return "; ".join(filter(None, [fewer, self._clock_note(metric), "" if metric.plain else metric.description]))
-
-    def _clock_note(self, metric: Metric) -> str:
-        """Return the largest clock error of the runs for a latency, if real devices' clocks measured it."""
-        errors = [numbers["clock_error"] for numbers in self.numbers if numbers.get("clock_error", 0) > 0]
-        if not errors or not metric.is_latency:
-            return ""
-        return f"clock error ± {format_seconds(max(errors))}"
+        clauses = []
+        if 0 < value.runs < len(self.numbers):
+            clauses.append(f"only {value.runs} of {len(self.numbers)} runs have it")
+        if metric.is_latency and (error := largest_clock_error(self.numbers)):
+            clauses.append(f"clock error ± {format_seconds(error)}")
+        if metric.description and not metric.plain:
+            clauses.append(metric.description)
+        return "; ".join(clauses)
 
     def _by_seed(self) -> list[str]:
         """Return a line for each seed, if there are several."""
@@ -194,11 +192,11 @@ class Summary(Mapping[str, float]):
             return []
         shown = [m for m in METRICS if m.by_seed and m.key in self]
         width = max(len(str(seed)) for seed in self.seeds)
-        return [
-            f"{head:<12} {seed:>{width}}: "
-            + ", ".join(f"{m.name} {format_estimate(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown)
-            for head, seed, numbers in zip(["By seed", *[""] * len(self.seeds)], self.seeds, self.numbers, strict=False)
-        ]
+        lines = []
+        for seed, numbers in zip(self.seeds, self.numbers, strict=False):
+            values = [f"{m.name} {format_estimate(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown]
+            lines.append(f"{seed:>{width}}: {', '.join(values)}")
+        return _under_heading("By seed", lines)
 
     def table(self, brief: bool = False, with_warnings: bool = True) -> str:
         """Return the table as plain text. A `brief` one has `brief_rows`, and omits the single seeds and `infos`."""
@@ -253,6 +251,11 @@ def format_cost(row: Mapping[str, Any]) -> str:
     if down := row["lost_pairs"] - row["lost_expected_pairs"]:
         lost += f" ({down:,} in or near their host's downtime)"
     return f"{lost}, {row['delayed_pairs']:,} delayed"
+
+
+def largest_clock_error(runs: Iterable[Mapping[str, float]]) -> float:
+    """Return the largest `clock_error` (s) among the metrics of some runs, or 0 without real devices' clocks."""
+    return max((numbers["clock_error"] for numbers in runs if numbers.get("clock_error", 0) > 0), default=0.0)
 
 
 def has_observed_bound(diagnostics: Sequence[Diagnostic]) -> bool:

@@ -50,7 +50,7 @@ def types_of(replacement: Replacement) -> set[str]:
 
 
 def purpose(message: Message) -> str:
-    """Return a key of `definitions.purposes.PURPOSES`."""
+    """Return a key of `definitions.reasons.PURPOSES`."""
     if message.type == "REPLACED":  # The tree reports its new link, whichever reconciler runs.
         return "control"
     if message.type in _ROUTING_UPDATES or message.type in _RECONCILIATION:

@@ -167,34 +167,24 @@ def _search(history: History, record: Row, openings: list[Row]) -> Replacement:
     old_id = record["reconfiguration_id"]
     noticed = round(end - record["seconds"], 6)
     has_joined = record["outcome"] == "joined"
-    is_repair = has_joined and record["cause"] == "repair"
-    new_id, new_link = _new_link(history, old_id) if is_repair else (None, None)
     disruption = history.disruption("links", old_id, end)
     lost = _lost(disruption, noticed)
+    step = Replacement("search", host, noticed, _since(history, lost, noticed), lost=lost, restored=end)
+    if has_joined and record["cause"] == "repair":
+        new_id, new_link = _new_link(history, old_id)
+        step = step._replace(kind="repair", new_link=new_link, new_link_id=new_id)
 
-    if old_id is None:  # No lost link names the disruption, so the new link or else the host must.
-        opened = _opened_about(history, openings, end) if has_joined else None
-        if opened is None:
-            disruption = _cutting_off(history, host, end)
-        else:
-            disruption = history.disruption("new_links", opened["link"], math.inf)
-            if not is_repair:
-                new_id = opened["link"]
-                new_link = (opened["j"], opened["i"]) if opened["j"] == host else (opened["i"], opened["j"])
-    return Replacement(
-        kind="repair" if is_repair else "search",
-        host=host,
-        old_peer=None if old_id is None else other_end(old_id, host),
-        new_link=new_link,
-        lost=lost,
-        noticed=noticed,
-        restored=end,
-        since=_since(history, lost, noticed),
-        old_link_id=old_id,
-        new_link_id=new_id,
-        disruption=_id(disruption),
-        outcome=record["outcome"],
-    )
+    if old_id is not None:
+        step = step._replace(old_peer=other_end(old_id, host), old_link_id=old_id)
+    # No lost link names the disruption, so the new link or else the host must.
+    elif has_joined and (opened := _opened_about(history, openings, end)):
+        disruption = history.disruption("new_links", opened["link"], math.inf)
+        if step.kind == "search":
+            near, far = opened["i"], opened["j"]
+            step = step._replace(new_link=(far, near) if far == host else (near, far), new_link_id=opened["link"])
+    else:
+        disruption = _cutting_off(history, host, end)
+    return step._replace(disruption=_id(disruption), outcome=record["outcome"])
 
 
 def _cutting_off(history: History, host: int, t: float) -> Row | None:

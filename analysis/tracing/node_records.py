@@ -35,14 +35,20 @@ def infer_transmissions(records: Records) -> list[Transmission]:
 
 
 def _hop(start: float, sender: int, recipients: list[int] | None, arrivals: Mapping[int, float]) -> Transmission:
-    receivers = {"received": list(arrivals)} if arrivals else {"unconfirmed": recipients} if recipients else {}
+    receivers = {}
+    if arrivals:
+        receivers["received"] = list(arrivals)
+    elif recipients:
+        receivers["unconfirmed"] = recipients
     return Transmission(start, max([start, *arrivals.values()]), sender, recipients, None, None, receivers, {})
 
 
 def _tree_hops(records: Records) -> Iterator[Transmission]:
-    departures = sorted(
-        (t, sender, other_end(link, sender), link) for t, sender, _, links in records["forwarded"] for link in links
-    )
+    departures = []
+    for t, sender, _, links in records["forwarded"]:
+        for link in links:
+            departures.append((t, sender, other_end(link, sender), link))
+    departures.sort()
     pending = defaultdict(list)  # by receiver
     for index, (t, _, receiver, link) in enumerate(departures):
         pending[receiver].append((index, t, link))

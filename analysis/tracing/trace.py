@@ -3,21 +3,19 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence, Set
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.io.run import Run
+from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.network import medium
 from roamcast.analysis.network.forest import other_end
 from roamcast.analysis.network.transmission import Action, Transmission
 from roamcast.analysis.tracing import node_records
 from roamcast.analysis.tracing.node_records import Records
-
-if TYPE_CHECKING:
-    from roamcast.analysis.io.run import Run
-    from roamcast.analysis.io.warehouse import RunTables
 
 COLUMNS = {
     "t": "float64",
@@ -69,19 +67,14 @@ class Trace(NamedTuple):
         """Return the COLUMNS, with a row for each action, and for each receiver of each transmission."""
         rows = [action._asdict() for action in self.actions]
         for number, sent in enumerate(self.transmissions, 1):
-            shared: dict[str, object] = {
-                "t": sent.start,
-                "transmission": number,
-                "sender": sent.sender,
-                "attempt": sent.attempt,
-            }
-            is_known = self.basis == "medium" or sent.recipients is None or sent.attempt is not None
-            shared |= {"broadcast": sent.attempt is None if is_known else None, "message": sent.message}
-            receptions = [
-                {"host": host, "outcome": outcome, "interferer": sent.interferers.get(host)}
-                for outcome, hosts in sent.in_order()
-                for host in sorted(hosts)
-            ]
+            shared = {"t": sent.start, "transmission": number, "sender": sent.sender, "message": sent.message}
+            shared["attempt"] = sent.attempt
+            if self.basis == "medium" or sent.recipients is None or sent.attempt is not None:
+                shared["broadcast"] = sent.attempt is None
+            receptions = []
+            for outcome, hosts in sent.in_order():
+                for host in sorted(hosts):
+                    receptions.append({"host": host, "outcome": outcome, "interferer": sent.interferers.get(host)})
             rows += [shared | reception for reception in receptions or [{}]]
         frame = pd.DataFrame(rows, columns=list(COLUMNS)).astype(COLUMNS)
         return frame.sort_values("t", kind="stable", ignore_index=True)
@@ -196,10 +189,7 @@ def _classify_receptions(sent: Transmission, holders: dict[int, float]) -> None:
             outcome = "received"
             if not sent.is_fragment:
                 holders[host] = sent.end
-        if outcome in receivers:
-            receivers[outcome].append(host)
-        else:
-            receivers[outcome] = [host]
+        receivers.setdefault(outcome, []).append(host)
 
 
 def _mark_partial_receptions(sent: Transmission, holders: Set[int]) -> None:

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from roamcast import topologies
 from roamcast.analysis.pipeline.streaming import MetricsCollector
-from roamcast.analysis.report.export_rows import without_nan
+from roamcast.analysis.report.means import without_nan
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.observe import observe

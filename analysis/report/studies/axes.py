@@ -7,7 +7,7 @@ from dataclasses import replace
 import pandas as pd
 
 from roamcast.analysis.comparison import repetitions
-from roamcast.analysis.comparison.groups import Runs, factors, group_runs, partition, resolve_keys
+from roamcast.analysis.comparison.groups import Runs, factors, group_runs, have_labels, partition, resolve_keys
 from roamcast.analysis.comparison.trends import line_keys
 from roamcast.analysis.definitions.registry import find_metric
 from roamcast.analysis.errors import AnalysisError
@@ -87,12 +87,12 @@ def _x_keys(runs: Runs, x: str | None, by: Sequence[str]) -> list[str]:
     if x is not None and not find_metric(x):
         return resolve_keys(runs, x)
     candidates = factors(runs, by)
-    if all(run.has_label for run in runs):  # the grid makes the axis, even if the settings differ in numbers too
+    if have_labels(runs):  # the grid makes the axis, even if the settings differ in numbers too
         candidates = factors(runs, [*by, "label"]) or candidates
     if x is not None:  # the key that controls the measured value, as churn.uptime controls host_churn
         return sorted(candidates, key=lambda key: -_effect(runs, key, x))[:1]
     numeric = [key for key in candidates if _numeric_axis(runs, key)]
-    if not by and not (all(run.has_label for run in runs) and factors(runs, ["label"])):
+    if not by and not (have_labels(runs) and factors(runs, ["label"])):
         numeric = [key for key in numeric if _makes_lines(runs, key)]
     return sorted(numeric, key=lambda key: -len(partition(runs, [key])))[:1] or candidates
 
@@ -106,7 +106,7 @@ def _makes_lines(runs: Runs, key: str) -> bool:
 
 def _line_keys(runs: Runs, x_keys: Sequence[str]) -> list[str]:
     """Return the keys that distinguish the settings at one value of x, beginning with a study's labels."""
-    if all(run.has_label for run in runs) and len(partition(runs, [*x_keys, "label"])) > len(partition(runs, x_keys)):
+    if have_labels(runs) and len(partition(runs, [*x_keys, "label"])) > len(partition(runs, x_keys)):
         return ["label", *factors(runs, [*x_keys, "label"])]
     return factors(runs, x_keys)
 

@@ -3,12 +3,12 @@
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 import pandas as pd
 
-from roamcast.analysis.comparison.groups import RunGroup
+from roamcast.analysis.comparison.groups import RunGroup, runs_of
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.definitions.registry import SAFETY, Metric, require_metric, with_counters
 from roamcast.analysis.errors import file_errors
@@ -44,6 +44,7 @@ class Page(NamedTuple):
     subtitle: str
     figures: list[Figure]
     tables: Mapping[str, Table]  # by the id of the heading: `numbers`, and any of `findings`, `budget` and `losses`
+    conclusions: Sequence[str] = ()
 
 
 def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[str], path: Path) -> None:
@@ -72,39 +73,49 @@ def write_page(
 ) -> None:
     """Write a page with the warnings and a list of the groups' runs. Raises AnalysisError."""
     metrics = shown_metrics(LISTED, groups)
-    runs = [
-        {
-            "name": run.path.name if run.path else run.run_id,
-            "id": run.run_id,
-            "label": group.label,
-            "seed": run.seed,
-            "files": ", ".join(run.files.values()),
-            "is_recorded": run.path is not None,
-            "link": quote(os.path.relpath(run.report, path.parent)) if isinstance(run.report, Path) else "",
-            "cells": [format_cell(run.metrics.get(metric.key), metric.form) for metric in metrics],
-            "is_unsafe": any(run.metrics.get(key, 0) > 0 for key in SAFETY),
-            "invalid": run.invalid_because,
-        }
-        for group in groups
-        for run in group.runs
-    ]
+    runs = []
+    labels = {}
+    invalid = []
+    for group in groups:
+        for run in group.runs:
+            runs.append(_run_row(run, metrics, path.parent) | {"label": group.label})
+            labels[run.run_id] = group.label
+            invalid += [f"{run}: {reason}" for reason in run.invalid_because]
     text = render_page(
         "combined.html",
         page=page,
         stem=path.resolve().parent.name if path.name == REPORT_FILE else path.stem,
         runs=runs,
-        disruptions=worst_disruptions.find([run for group in groups for run in group.runs], MAX_DISRUPTIONS),
-        labels={run.run_id: group.label for group in groups for run in group.runs},
+        disruptions=worst_disruptions.find(runs_of(groups), MAX_DISRUPTIONS),
+        labels=labels,
         metrics=metrics,
         failed=failed,
         warnings=[item for item in diagnostics if item.level == "warning" and not _is_about_failures(item)],
         infos=[item for item in diagnostics if item.level == "info"],
-        invalid=[f"{run}: {reason}" for group in groups for run in group.runs for reason in run.invalid_because],
+        invalid=invalid,
         correct=not any(run["is_unsafe"] for run in runs),
         has_groups=len(groups) > 1,
         has_files=len({run["files"] for run in runs}) > 1,
     )
     out_file.write_text(path, text)
+
+
+def _run_row(run: RunSummary, metrics: Sequence[Metric], folder: Path) -> dict[str, Any]:
+    """Return a run's entry in the list of a page in this folder."""
+    link = ""
+    if isinstance(run.report, Path):
+        link = quote(os.path.relpath(run.report, folder))
+    return {
+        "name": run.path.name if run.path else run.run_id,
+        "id": run.run_id,
+        "seed": run.seed,
+        "files": ", ".join(run.files.values()),
+        "is_recorded": run.path is not None,
+        "link": link,
+        "cells": [format_cell(run.metrics.get(metric.key), metric.form) for metric in metrics],
+        "is_unsafe": any(run.metrics.get(key, 0) > 0 for key in SAFETY),
+        "invalid": run.invalid_because,
+    }
 
 
 def shown_metrics(keys: Iterable[str], groups: Sequence[RunGroup]) -> list[Metric]:
@@ -114,7 +125,7 @@ def shown_metrics(keys: Iterable[str], groups: Sequence[RunGroup]) -> list[Metri
 
 
 def _has_down_hosts(groups: Sequence[RunGroup]) -> bool:
-    return any(run.metrics.get("node_down", 0) > 0 for group in groups for run in group.runs)
+    return any(run.metrics.get("node_down", 0) > 0 for run in runs_of(groups))
 
 
 def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> charts.Drawing:
@@ -125,7 +136,7 @@ def metric_by_group(metric: Metric, groups: Sequence[RunGroup], styles: line_sty
 
 def delivery_over_time(groups: Sequence[RunGroup], styles: line_styles.RunStyles) -> Iterator[Figure]:
     """Yield the figure of delivery by time of publication, if the runs have tables."""
-    windows = [t for group in groups for run in group.runs for t in run.keys.get("run.window", (0.0,))]
+    windows = [t for run in runs_of(groups) for t in run.keys.get("run.window", (0.0,))]
     window = min(windows), max(windows)  # gives all runs the same bins
     bins: dict[str, dict[str, pd.DataFrame]] = {}
     for group in groups:

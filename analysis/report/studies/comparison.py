@@ -11,10 +11,10 @@ from typing import Any
 import pandas as pd
 
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference, tested_metrics
-from roamcast.analysis.comparison.confidence import CONFIDENCE, estimate
+from roamcast.analysis.comparison.confidence import CONFIDENCE
 from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS
 from roamcast.analysis.definitions.registry import Metric
-from roamcast.analysis.report import export_rows, means, out_file
+from roamcast.analysis.report import means, out_file
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.studies import comparison_table
 from roamcast.analysis.report.studies.comparison_table import as_text
@@ -35,6 +35,7 @@ class ComparisonReport:
     styles: RunStyles
     failed: Sequence[str] = ()  # a line for each run that is left out
     trend_comparisons: Sequence[Comparison] = ()
+    conclusions: Sequence[str] = ()  # paragraphs above the results in HTML
 
     def __repr__(self) -> str:
         table = comparison_table.build(self.comparisons, self.trend_comparisons)
@@ -50,7 +51,7 @@ class ComparisonReport:
     @property
     def valid(self) -> bool:
         """False if a real-time run was disturbed by its machine."""
-        return not any(run.invalid_because for pair in self.comparisons for run in (*pair.left.runs, *pair.right.runs))
+        return not any(run.invalid_because for comparison in self.comparisons for run in comparison.runs)
 
     def to_pandas(self) -> pd.DataFrame:
         """Return the table, with a row per `setting` and the label of its `baseline`.
@@ -83,7 +84,7 @@ class ComparisonReport:
             from roamcast.analysis.report.studies import study_report
 
             tested = self.comparisons, self.trend_comparisons
-            study_report.write(*tested, self.diagnostics, self.styles, self.failed, path)
+            study_report.write(*tested, self.diagnostics, self.styles, self.failed, path, self.conclusions)
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":
@@ -112,7 +113,7 @@ class ComparisonReport:
             "correction": "Holm",
             "tested": self.comparisons[0].test_count,
             "valid": self.valid,
-            "table": list(map(export_rows.without_nan, self._rows())),
+            "table": list(map(means.without_nan, self._rows())),
             "comparisons": list(map(_describe, self.comparisons)),
             "trends": list(_records(self.trend_comparisons)),
             "notes": list(map(str, self.diagnostics)),
@@ -127,24 +128,19 @@ def _records(comparisons: Sequence[Comparison]) -> Iterator[dict[str, Any]]:
 
 
 def _columns(setting: comparison_table.Setting, metric: Metric) -> dict[str, Any]:
-    mean = estimate(setting.group.values(metric.key).values())
-    low, high = mean.interval(metric.form) if mean.runs > 1 else (math.nan, math.nan)
-    row = setting.difference(metric)
-    return {
-        metric.key: mean.mean,
-        f"{metric.key}_low": low,
-        f"{metric.key}_high": high,
-        f"{metric.key}_difference": row.difference.mean if row else math.nan,
-        f"{metric.key}_p": row.p_holm if row else math.nan,
-        f"{metric.key}_verdict": row.verdict if row else None,
-    }
+    key = metric.key
+    columns: dict[str, Any] = setting.group.estimate(key).columns(key, metric.form)
+    columns |= {f"{key}_difference": math.nan, f"{key}_p": math.nan, f"{key}_verdict": None}
+    if row := setting.difference(metric):
+        columns |= {f"{key}_difference": row.difference.mean, f"{key}_p": row.p_holm, f"{key}_verdict": row.verdict}
+    return columns
 
 
 def _describe(comparison: Comparison) -> dict[str, Any]:
-    sides = {
-        name: {"label": side.label, "seeds": side.seeds, "runs": [str(run.path or run.run_id) for run in side.runs]}
-        for name, side in (("left", comparison.left), ("right", comparison.right))
-    }
+    sides = {}
+    for name, side in (("left", comparison.left), ("right", comparison.right)):
+        places = [str(run.path or run.run_id) for run in side.runs]
+        sides[name] = {"label": side.label, "seeds": side.seeds, "runs": places}
     numbers = [_record(row) for row in comparison.rows]
     settings = {key: list(map(_json_value, values)) for key, values in comparison.settings.items()}
     return {**sides, "settings": settings, "test": comparison.test, "numbers": numbers}
@@ -155,8 +151,8 @@ def _json_value(value: object) -> object:
 
 
 def _record(row: MetricDifference) -> dict[str, Any]:
-    record = export_rows.describe(row.metric)
+    record = means.describe(row.metric)
     for name, side in (("left", row.left), ("right", row.right)):
         record |= {name: side.mean, f"{name}_half": side.half if side.runs > 1 else None, f"{name}_runs": side.runs}
     record |= dict(zip(("difference", "low", "high", "p"), row.difference))
-    return export_rows.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})
+    return means.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})

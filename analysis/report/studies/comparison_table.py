@@ -10,11 +10,18 @@ from typing import NamedTuple
 
 from roamcast.analysis.comparison import compare, repetitions
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference
-from roamcast.analysis.comparison.confidence import estimate
-from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup, partition
+from roamcast.analysis.comparison.groups import HASH_KEYS, RunGroup, partition, runs_of
+from roamcast.analysis.definitions.messages import enumerate_briefly
 from roamcast.analysis.definitions.registry import FORMS, Metric
 from roamcast.analysis.report.studies import key_labels
-from roamcast.analysis.report.text import OBSERVED_BOUND, align, format_mean, format_seconds, has_observed_bound
+from roamcast.analysis.report.text import (
+    OBSERVED_BOUND,
+    align,
+    format_mean,
+    format_seconds,
+    has_observed_bound,
+    largest_clock_error,
+)
 from roamcast.topologies.scenario.errors import one_line
 
 PIPE_WIDTH = 200  # A line may have this many characters if the output is not a terminal.
@@ -54,7 +61,10 @@ class Setting(NamedTuple):
 
     def difference(self, metric: Metric) -> MetricDifference | None:
         """Return the metric's difference from the baseline, if there is one."""
-        return next((row for row in self.comparison.rows if row.metric == metric), None) if self.comparison else None
+        for row in self.comparison.rows if self.comparison else ():
+            if row.metric == metric:
+                return row
+        return None
 
 
 class Cell(NamedTuple):
@@ -119,13 +129,12 @@ def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), 
     tested = {metric.key: metric for metric in compare.tested_metrics(comparisons)}
     columns = [Column(tested[key], groups) for key in brief or tested if key in tested]
     headings = [column.heading for column in columns]
-    runs = [run for group in groups for run in group.runs]
+    runs = runs_of(groups)
     keys = _key_columns(settings)
 
     def row(setting: Setting) -> Row:
-        cells = [
-            column.difference(setting) if brief and setting.comparison else column.mean(setting) for column in columns
-        ]
+        cell_of = Column.difference if brief and setting.comparison else Column.mean
+        cells = [cell_of(column, setting) for column in columns]
         values = [key_labels.value_text(setting.group.runs[0], key, runs) for key in keys]
         return Row(setting.group.label, cells, values)
 
@@ -185,9 +194,15 @@ def as_latex(table: Table) -> str:
         return r"\shortstack[r]{" + r" \\ ".join(map(escape, _wrap(text, LATEX_HEADING_WIDTH))) + "}"
 
     def cell(content: Cell) -> str:
-        value, interval = (text.translate(_LATEX_ESCAPES).replace("-", "$-$") for text in content[:2])
-        mark = "$^{" + content.mark.replace("~", r"\sim") + "}$" if content.mark else ""
-        return value + mark + (rf" {{\scriptsize {interval}}}" if interval else "")
+        text = number(content.value)
+        if content.mark:
+            text += "$^{" + content.mark.replace("~", r"\sim") + "}$"
+        if content.interval:
+            text += rf" {{\scriptsize {number(content.interval)}}}"
+        return text
+
+    def number(text: str) -> str:
+        return text.translate(_LATEX_ESCAPES).replace("-", "$-$")
 
     lines = [r"% Needs \usepackage{booktabs}", *(f"% {one_line(line)}" for line in (table.title, *table.notes))]
     label_headings = table.label_headings()
@@ -206,7 +221,7 @@ class Column:
     def __init__(self, metric: Metric, groups: Sequence[RunGroup]) -> None:
         self._metric = metric
         self._factor, unit, *_ = FORMS[metric.form]
-        means = [estimate(group.values(metric.key).values()).mean for group in groups]
+        means = [group.estimate(metric.key).mean for group in groups]
         if metric.form == "seconds" and any(0 < mean < 1 for mean in means):
             self._factor, unit = 1000, "ms"
         is_observed = metric.key == "bound" and any(has_observed_bound(group.runs[0].diagnostics) for group in groups)
@@ -214,12 +229,15 @@ class Column:
         self.heading = f"{name} ({unit.strip()})" if unit else name
 
     def mean(self, setting: Setting) -> Cell:
-        mean = estimate(setting.group.values(self._metric.key).values())
+        mean = setting.group.estimate(self._metric.key)
         if not mean.runs:
             return Cell("-")
         text = format_mean(mean, self._metric.form, lambda value: self._number(value, mean.mean))
         value, _, interval = text.partition(" ")
-        interval = (interval if mean.runs > 1 else "") + _coverage(mean.runs, len(setting.group.repetitions))
+        if mean.runs == 1:
+            interval = ""
+        if mean.runs < len(setting.group.repetitions):
+            interval += f" ({mean.runs} of {len(setting.group.repetitions)} runs)"
         return Cell(value, interval.strip(), _mark(setting.difference(self._metric)))
 
     def difference(self, setting: Setting) -> Cell:
@@ -247,14 +265,10 @@ def _mark(row: MetricDifference | None) -> str:
     return _MARKS[row.verdict][0] if row and row.verdict in _MARKS else ""
 
 
-def _coverage(runs: int, total: int) -> str:
-    return f" ({runs} of {total} runs)" if runs < total else ""
-
-
 def title(groups: Sequence[RunGroup]) -> str:
     """Return the name of the runs, and a description of their repetitions."""
     names = ", ".join(dict.fromkeys(group.runs[0].name for group in groups))
-    runs = [run for group in groups for run in group.runs]
+    runs = runs_of(groups)
     seeds = " | ".join(dict.fromkeys(format_seeds(group.seeds) for group in groups))
     if all(len(group.repetitions) == 1 for group in groups):
         return f"{names}: seed {seeds}"
@@ -283,9 +297,8 @@ def _notes(
     """Yield the keys in which the settings differ, the test, and the legend of the verdicts that occur."""
     if not is_brief:
         yield _differences_note(comparisons)
-    runs = [run for comparison in comparisons for run in (*comparison.left.runs, *comparison.right.runs)]
-    if errors := [run.metrics["clock_error"] for run in runs if run.metrics.get("clock_error", 0) > 0]:
-        yield f"The latencies of real devices have a clock error of ± {format_seconds(max(errors))}."
+    if error := largest_clock_error(run.metrics for comparison in comparisons for run in comparison.runs):
+        yield f"The latencies of real devices have a clock error of ± {format_seconds(error)}."
     tests = dict.fromkeys(f"{comparison.test}-test" for comparison in comparisons if comparison.test)
     if not tests:
         yield "One run per setting cannot tell a difference from chance: give several seeds for a verdict."
@@ -321,10 +334,7 @@ def _differences_note(comparisons: Sequence[Comparison]) -> str:
     keys = [key for key in differing if not key.startswith(HASH_KEYS)]
     if not keys:
         keys = [f"the content of {key.partition('.')[2]}" for key in differing]
-    listed = ", ".join(keys[:MAX_KEYS])
-    if len(keys) > MAX_KEYS:
-        listed += f" and {len(keys) - MAX_KEYS} more"
-    return f"The settings that are compared with each other differ in {listed}."
+    return f"The settings that are compared with each other differ in {enumerate_briefly(keys, MAX_KEYS)}."
 
 
 def _unpaired_shared_seeds(comparisons: Sequence[Comparison]) -> list[int]:

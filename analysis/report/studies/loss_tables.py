@@ -16,29 +16,39 @@ _QUANTITIES = {"lost": ("lost pairs", "count"), "delay": ("summed delay", "secon
 def budget(groups: Sequence[RunGroup]) -> Table:
     """Return the means of the lost pairs and of the delay, with a column for each part that has some."""
 
-    def mean(group: RunGroup, quantity: str, part: str) -> float:
-        return estimate(group.values(f"budget_{quantity}_{part}").values()).mean
-
-    def row(group: RunGroup, quantity: str) -> Row:
-        name, form = _QUANTITIES[quantity]
-        means = [mean(group, quantity, part) for part in parts]
-        cells = [Cell("-" if math.isnan(value) else format_value(value, form)) for value in means]
-        return Row(f"{name}, {group.label}", cells, (name, group.label))
-
-    parts = [part for part in PARTS if any(mean(group, one, part) > 0 for group in groups for one in _QUANTITIES)]
-    blocks = [[row(group, quantity) for group in groups] for quantity in _QUANTITIES]
+    parts = [part for part in PARTS if any(_has_cost(group, part) for group in groups)]
+    blocks = []
+    for quantity, (name, form) in _QUANTITIES.items():
+        rows = []
+        for group in groups:
+            cells = [Cell(_mean_text(group, f"budget_{quantity}_{part}", form)) for part in parts]
+            rows.append(Row(f"{name}, {group.label}", cells, (name, group.label)))
+        blocks.append(rows)
     notes = [f"{part}: {PARTS[part]}" for part in parts]
     return Table("Budget of a mean run", parts, blocks, notes, ("", "setting"))
 
 
+def _has_cost(group: RunGroup, part: str) -> bool:
+    return any(group.estimate(f"budget_{quantity}_{part}").mean > 0 for quantity in _QUANTITIES)
+
+
+def _mean_text(group: RunGroup, key: str, form: str) -> str:
+    mean = group.estimate(key).mean
+    return "-" if math.isnan(mean) else format_value(mean, form)
+
+
 def reasons(groups: Sequence[RunGroup]) -> Table:
     """Return the shares of the expected pairs that were lost, the most frequent reason first."""
-    shares = {reason: {group.label: _lost_share(group, reason) for group in groups} for reason in REASONS}
-    totals = {reason: sum(share for share in shares[reason].values() if share > 0) for reason in REASONS}  # without NaN
+    totals = dict.fromkeys(REASONS, 0.0)
+    for group in groups:
+        for reason in REASONS:
+            if (share := _lost_share(group, reason)) > 0:  # and not NaN
+                totals[reason] += share
     found = sorted(filter(totals.get, REASONS), key=lambda reason: -totals[reason])
-    rows = [
-        Row(one.label, [Cell(format_cell(shares[reason][one.label], "share")) for reason in found]) for one in groups
-    ]
+    rows = []
+    for group in groups:
+        cells = [Cell(format_cell(_lost_share(group, reason), "share")) for reason in found]
+        rows.append(Row(group.label, cells))
     names = [reason.replace("_", " ") for reason in found]
     notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
     notes += [f"{name}: {REASONS[reason]}" for name, reason in zip(names, found)]

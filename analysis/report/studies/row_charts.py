@@ -9,7 +9,7 @@ import pandas as pd
 
 from roamcast.analysis.comparison import repetitions, row_metrics
 from roamcast.analysis.comparison.confidence import half_widths
-from roamcast.analysis.comparison.groups import RunGroup, Runs, group_runs
+from roamcast.analysis.comparison.groups import RunGroup, Runs, group_runs, runs_of
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report.line_styles import RunStyles, shared_style
 from roamcast.analysis.report.points import Chart, summarize
@@ -31,7 +31,7 @@ def chart_distribution(runs: Runs, key: str, by: Sequence[str], styles: RunStyle
         raise AnalysisError(f"{key}: a distribution shows all rows; leave out {metric.statistic}")
     runs, lines = axes.settings_of(runs, by)
     groups = group_runs(runs, lines)
-    samples = row_metrics.read_samples([run for group in groups for run in group.runs], metric)
+    samples = row_metrics.read_samples(runs_of(groups), metric)
     remaining = iter(samples.values)
     curves = {group.label: _curve(group, [next(remaining) for _ in group.runs]) for group in groups}
     drawn = [curve.assign(line=label) for label, curve in curves.items() if curve is not None]
@@ -80,11 +80,11 @@ def chart_phases(runs: Runs, selection: str, by: Sequence[str]) -> Chart:
         raise AnalysisError(f"{selection}: phases have durations; leave out count")
     runs, notes = row_metrics.with_row_metrics(runs, keys.values())
     runs, settings = axes.settings_of(runs, by)
-    frame = pd.DataFrame(
-        {"setting": group.label or run.name, "seed": run.repetition} | {key: run.metrics[key] for key in keys.values()}
-        for group in group_runs(runs, settings)
-        for run in group.runs
-    )
+    rows = []
+    for group in group_runs(runs, settings):
+        for run in group.runs:
+            rows.append({"setting": group.label or run.name, "seed": run.repetition, **run.metrics})
+    frame = pd.DataFrame(rows, columns=["setting", "seed", *keys.values()])
     charts = {phase: summarize(frame, key, x="setting") for phase, key in keys.items() if frame[key].notna().any()}
     if not charts:
         raise AnalysisError(f"{selection}: no run has a row with the times of its phases; choose another table")

@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcast.analysis.comparison.compare import Comparison
-from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition
+from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition, runs_of
 from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS, following_keys
 from roamcast.analysis.report import charts, line_styles
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
@@ -27,10 +27,11 @@ def write(
     styles: line_styles.RunStyles,
     failed: Sequence[str],
     path: Path,
+    conclusions: Sequence[str] = (),
 ) -> None:
     """Write the report. `failed` has a line for each run that is left out. Raises AnalysisError."""
     groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
-    runs = [run for group in groups for run in group.runs]
+    runs = runs_of(groups)
     names = key_labels.group_names(runs, key_labels.distinguishing_keys(runs))
     named = [replace(group, label=names.get(group.label, group.label)) for group in groups]
     figures = list(_figures(named, runs, styles))
@@ -44,7 +45,8 @@ def write(
     }
     title, _, repetitions = comparison_table.title(groups).rpartition(": ")
     subtitle = f"{len(groups)} settings, {len(runs)} runs: {repetitions}"
-    page = combined.Page(title, subtitle, figures, {name: table for name, table in tables.items() if table.headings})
+    filled = {name: table for name, table in tables.items() if table.headings}
+    page = combined.Page(title, subtitle, figures, filled, conclusions)
     combined.write_page(page, named, diagnostics, failed, path)
 
 

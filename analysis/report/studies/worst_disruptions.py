@@ -36,9 +36,16 @@ class Disruption(NamedTuple):
 
 def find(runs: Sequence[RunSummary], count: int) -> list[Disruption]:
     """Return the disruptions with the most avoidable losses, then delay, and none without. Raises AnalysisError."""
-    costs = [row | {"run": run} for run in runs for row in _read(run, ["id", "in_window", *_COST]) if row["in_window"]]
-    worst = costliest(costs)[:count]
-    return [Disruption(one["run"], row) for one in worst for row in _read(one["run"]) if row["id"] == one["id"]]
+    costs = []
+    for run in runs:
+        for row in _read(run, ["id", "in_window", *_COST]):
+            if row["in_window"]:
+                costs.append(row | {"run": run})
+    worst = []
+    for cost in costliest(costs)[:count]:
+        [row] = [row for row in _read(cost["run"]) if row["id"] == cost["id"]]
+        worst.append(Disruption(cost["run"], row))
+    return worst
 
 
 def earlier_format_warning(runs: Sequence[RunSummary]) -> Diagnostic | None:

@@ -30,7 +30,12 @@ def test_the_overlap_join_agrees_with_nested_loops(left, right):
 
 
 def test_the_window_includes_its_start_but_not_its_end():
-    times = frame("at", (9.9,), (10,), (19.9,), (20,))
-    assert timeline.mark_times(times, (10, 20), "at")["in_window"].tolist() == [False, True, True, False]
+    times = frame("t", (9.9,), (10,), (19.9,), (20,))
+    assert timeline.mark_times(times, (10, 20))["in_window"].tolist() == [
+        False,
+        True,
+        True,
+        False,
+    ]
     intervals = frame("up down", (0, 9.9), (0, 10), (0, 30), (19.9, 30), (20, 30))
     assert timeline.mark_intervals(intervals, (10, 20))["in_window"].tolist() == [False, True, True, True, False]
