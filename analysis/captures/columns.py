@@ -1,5 +1,6 @@
 """Short forms of the operations on Arrow tables that the kernels share."""
 
+import zlib
 from collections.abc import Iterable
 from typing import Any
 
@@ -49,3 +50,12 @@ def only(condition: Column, values: Column) -> Column:
 def mask(flags: Column) -> np.ndarray:
     """Return a writable array, in which null is false."""
     return np.array(flags.fill_null(False), dtype=bool)
+
+
+def stable_hashes(values: pa.ChunkedArray) -> np.ndarray:
+    """Return a number for each integer or text. Python's own hash differs between processes."""
+    if pa.types.is_integer(values.type):
+        return np.asarray(values.fill_null(0))
+    texts = values.combine_chunks().dictionary_encode()
+    hashes = [zlib.crc32(text.encode()) for text in texts.dictionary.to_pylist()]
+    return np.array(hashes, np.int64)[texts.indices.to_numpy()]

@@ -16,14 +16,8 @@ from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary, distinct, join_
 from roamcast.analysis.io.schema import column_name
 from roamcast.diagnostics import Diagnostic
 
-IGNORED_KEYS = (
-    "run.seed",
-    "run.name",
-    "run.journal",
-    "run.capture",
-    "run.fidelity.",
-    "run.ignore_warnings",
-)  # prefixes
+# The keys with these prefixes make no other setting.
+IGNORED_KEYS = ("run.seed", "run.name", "run.journal", "run.capture", "run.fidelity.", "run.ignore_warnings")
 # Other keys tend to follow these, so they make the best labels.
 LEADING_KEYS = ("run.world", "middleware.system", "node.strategy")
 HASH_KEYS = ("sha256.", "parts.")  # The keys with these prefixes hold the hashes of input files and plug-ins.

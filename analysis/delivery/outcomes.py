@@ -21,8 +21,7 @@ from roamcast.analysis.delivery.event import (
     group_records,
     publication_time,
 )
-from roamcast.analysis.delivery.expected import Subscribers
-from roamcast.analysis.delivery.hop_limit import hosts_within_limit
+from roamcast.analysis.delivery.expected import Subscribers, hosts_within_limit
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
 from roamcast.analysis.delivery.safety import SafetyLog

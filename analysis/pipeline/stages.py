@@ -9,7 +9,6 @@ The stages connect the kernels to the warehouse. driver.py calls them in one pro
 """
 
 import math
-import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
@@ -18,6 +17,7 @@ import pandas as pd
 import pyarrow as pa
 
 from roamcast import mobility
+from roamcast.analysis.captures.columns import stable_hashes
 from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering, unrecorded
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
@@ -128,10 +128,7 @@ def bucket_records(kind: str, path: AnyPath, buckets: int) -> Iterator[tuple[int
     """Yield the records of a file in batches, each with the number of its bucket."""
     for batch in read_batches(path):
         records = event_columns(batch, kind)
-        events = records["event"].combine_chunks().dictionary_encode()
-        # Python's own hash differs between processes.
-        hashes = np.array([zlib.crc32(event.encode()) for event in events.dictionary.to_pylist()], np.int64)
-        assigned = hashes[events.indices.to_numpy()] % buckets
+        assigned = stable_hashes(records["event"]) % buckets
         for bucket in np.unique(assigned).tolist():
             yield bucket, records.filter(assigned == bucket)
 
@@ -157,7 +154,7 @@ def build_result(
     totals = EventTotals.merge([bucket.totals for bucket in buckets])
     sums = _sum_window(run, ingest, tables)
     broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
-    broker_contacts = spans.contacts[~spans.contacts[["i", "j"]].isin(network.non_brokers).any(axis=1)]
+    broker_contacts = without_hosts(spans.contacts, network.non_brokers)
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
     order = None
     if run.order is not None:

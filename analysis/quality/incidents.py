@@ -24,15 +24,8 @@ FILTER_LIMITS = {
 }
 # A full channel needs no action if the run still delivers this share of the bound in time.
 HARMLESS_RATIO = 0.995
-_KEY_OR_VERSION_DROPS = (
-    "authenticated",
-    "unauthenticated",
-    "key",
-    "forged",
-    "version",
-    "encrypted",
-    "unencrypted",
-)  # of record_values.DROPPED
+# These are reasons of record_values.DROPPED.
+_KEY_OR_VERSION_DROPS = ("authenticated", "unauthenticated", "key", "forged", "version", "encrypted", "unencrypted")
 
 type Tables = Mapping[str, pd.DataFrame]
 type Names = Mapping[int, str]
@@ -47,25 +40,18 @@ def check_incidents(counts: Tables, names: Names) -> Iterator[Diagnostic]:
             datagrams by reason, and `event_rejected` has a row per record.
         names: Host names by id.
     """
-    for check in (
-        _check_identities,
-        _check_security,
-        _check_limits,
-        _check_queues,
-        _check_network,
-        _check_storage,
-    ):
+    for check in (_check_identities, _check_security, _check_limits, _check_queues, _check_network, _check_storage):
         yield from check(counts, names)
 
 
 def _check_identities(counts: Tables, names: Names) -> Iterator[Diagnostic]:
     if len(conflicts := counts["identity_conflict"]):
-        message = "two running nodes used one identity: " + enumerate_briefly(
-            f"{names.get(host, host)} (id {host}, boot epochs "
-            f"{enumerate_briefly(sorted(set(rows['epochs'].explode())))}; "
-            f"met by {list_hosts(rows['node'], names)}, {format_times(rows['n'].sum())})"
-            for host, rows in conflicts.groupby("peer")
-        )
+        identities = []
+        for host, rows in conflicts.groupby("peer"):
+            boots = enumerate_briefly(sorted(set(rows["epochs"].explode())))
+            met = f"met by {list_hosts(rows['node'], names)}, {format_times(rows['n'].sum())}"
+            identities.append(f"{names.get(host, host)} (id {host}, boot epochs {boots}; {met})")
+        message = f"two running nodes used one identity: {enumerate_briefly(identities)}"
         if any(len(set(epochs)) == 1 for epochs in conflicts["epochs"]):
             message += "; with one boot epoch, beacons that a full radio delayed can look the same"
         yield Diagnostic("duplicate-identity", "", message)

@@ -68,22 +68,22 @@ def playback_data(result: RunResult) -> Playback:
 
     if run.world == "field" and not no_map:
         unplaced = [name for host, name in run.hosts.items() if not _appears(trajectories[host])]
-        notes += [f"hosts without positions are not on the map: {', '.join(unplaced)}"] if unplaced else []
+        if unplaced:
+            notes.append(f"hosts without positions are not on the map: {', '.join(unplaced)}")
     curves = [name for name, known in (("fragments", not run.treeless), ("partitions", run.radio_known)) if known]
     suspended = suspensions(result.ingest.tables, result.uptime)
     host_count = max(len(trajectories), 1 + max(run.hosts, default=-1))
+    waypoints = []
+    presence = []
+    for path in trajectories:
+        waypoints.append(_round(np.column_stack([path.times * TIME_SCALE, path.points[:, :2] * LENGTH_SCALE]).ravel()))
+        presence.append(None if path.always_present else _round(np.clip(path.presence * TIME_SCALE, 0, 1e9)))
     data = {
         "end": round(run.ended * TIME_SCALE),
         "window": [round(t * TIME_SCALE) for t in run.window],
         "names": [run.hosts.get(host, str(host)) for host in range(host_count)],
-        "waypoints": [
-            _round(np.column_stack([path.times * TIME_SCALE, path.points[:, :2] * LENGTH_SCALE]).ravel())
-            for path in trajectories
-        ],
-        "presence": [
-            None if path.always_present else _round(np.clip(path.presence * TIME_SCALE, 0, 1e9))
-            for path in trajectories
-        ],
+        "waypoints": waypoints,
+        "presence": presence,
         "box": box,
         "uptime": layer("uptime intervals", result.uptime, ["node", "up", "down"]),
         "unknownSince": {str(host): round(t * TIME_SCALE) for host, t in result.unknown_since.items()},

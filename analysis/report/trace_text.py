@@ -25,10 +25,8 @@ def format_trace(trace: Trace, outcomes: Sequence[Outcome], names: Names) -> Ite
     if trace.basis in _LIMITS and trace.transmissions:
         yield _LIMITS[trace.basis]
     steps = [(action.t, action.host, _describe_action(action, names)) for action in trace.actions if _has_line(action)]
-    steps += [
-        (tries[0].start, tries[0].sender, _describe_transmissions(tries, trace.basis, names))
-        for tries in _group_retries(trace.transmissions)
-    ]
+    for tries in _group_retries(trace.transmissions):
+        steps.append((tries[0].start, tries[0].sender, _describe_transmissions(tries, trace.basis, names)))
     width = max(len("host"), *(len(_hosts([host], names)) for _, host, _ in steps))
     yield ""
     yield f"{'ms':>10}  {'host':>{width}}"

@@ -3,7 +3,6 @@
 A *parcel* is a row of PARCELS. It holds some rows of one named table, for one group of one capture set.
 """
 
-import zlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 
@@ -12,7 +11,7 @@ import pyarrow as pa
 from pyspark.sql import DataFrame
 from pyspark.sql.pandas.types import from_arrow_schema
 
-from roamcast.analysis.captures.columns import Tables
+from roamcast.analysis.captures.columns import Tables, stable_hashes
 
 PARCELS = pa.schema({"capture_set": pa.int32(), "group": pa.int32(), "name": pa.string(), "rows": pa.binary()})
 
@@ -26,7 +25,7 @@ def pack(number: int, tables: Tables, groups: int, keys: Mapping[str, str], to_a
     for name, table in tables.items():
         assigned = np.zeros(len(table), np.int64)
         if groups > 1 and name in keys:
-            assigned = _hashes(table[keys[name]]) % groups
+            assigned = stable_hashes(table[keys[name]]) % groups
             table = table.take(np.argsort(assigned, kind="stable"))
         start = 0
         for group, count in enumerate(np.bincount(assigned, minlength=groups).tolist()):
@@ -56,15 +55,6 @@ def exchange(
 
     keys = "capture_set", "group"
     return parcels.repartition(tasks, *keys).groupBy(*keys).applyInArrow(apply, from_arrow_schema(result))
-
-
-def _hashes(values: pa.ChunkedArray) -> np.ndarray:
-    """Return a number for each integer or text, which is the same in every process."""
-    if pa.types.is_integer(values.type):
-        return np.asarray(values.fill_null(0))
-    texts = values.combine_chunks().dictionary_encode()
-    hashes = [zlib.crc32(text.encode()) for text in texts.dictionary.to_pylist()]
-    return np.array(hashes, np.int64)[texts.indices.to_numpy()]
 
 
 def _serialize(table: pa.Table) -> bytes:

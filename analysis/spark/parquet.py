@@ -12,6 +12,7 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from roamcast.analysis.io.filesystem import AnyPath, RemotePath, to_spark
 from roamcast.analysis.io.warehouse import RunTables, Slice, conform, read_batches
 from roamcast.analysis.spark.session import parallelism
+from roamcast.analysis.spark.tasks import map_indices
 from roamcast.migrations.tables import is_earlier
 
 
@@ -40,17 +41,16 @@ def read_parquet(spark: SparkSession, partitions: Iterable[RunTables], table: st
         else:
             local += [(tables.run_id, source) for source in sources]
 
-    def read(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        for tables, source in (others[index] for batch in batches for index in batch["id"].to_pylist()):
-            stored = tables.batches(table) if source is None else read_batches(source, columns.names)
-            for rows in stored:
-                yield from conform(tables.with_run_id(rows), schema).to_batches()
+    def read(index: int) -> Iterator[pa.Table]:
+        tables, source = others[index]
+        stored = tables.batches(table) if source is None else read_batches(source, columns.names)
+        for rows in stored:
+            yield conform(tables.with_run_id(rows), schema)
 
     frame = _read_local(spark, local, schema) if local else from_arrow(spark, schema.empty_table())
     if not others:
         return frame
-    indices = spark.range(len(others), numPartitions=min(len(others), parallelism(spark)))
-    return frame.union(indices.mapInArrow(read, from_arrow_schema(schema)))
+    return frame.union(map_indices(spark, len(others), parallelism(spark), read, schema))
 
 
 def _read_local(spark: SparkSession, sources: Iterable[tuple[str, AnyPath | Slice]], schema: pa.Schema) -> DataFrame:

@@ -83,13 +83,8 @@ def audit_tables(run: Run, records: RecordSummary, intervals: Intervals) -> Audi
     bound = stabilization.bound(node, len(brokers))
     lag = PROPAGATION_TIME + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
     errors = find_errors(tables, intervals, Routing(node, probes_by_filter), lag, run.ended)
-    return Audit(
-        None,
-        errors,
-        MissingRoutes(errors, probes_by_filter),
-        bound,
-        [*intervals.uptime["down"], *intervals.tree_ends["down"]],
-    )
+    downs = [*intervals.uptime["down"], *intervals.tree_ends["down"]]
+    return Audit(None, errors, MissingRoutes(errors, probes_by_filter), bound, downs)
 
 
 def _incomplete(run: Run, records: RecordSummary, intervals: Intervals, brokers: set[int]) -> str | None:
@@ -120,17 +115,13 @@ def evaluate_faults(run: Run, corrupted: pd.DataFrame, audit: Audit, error_times
 def _group_faults(corrupted: pd.DataFrame) -> list[Episode]:
     times = corrupted.groupby("fault")["t"].agg(["min", "max"]).sort_values("min")
     groups = (times["min"] > times["max"].cummax().shift() + EPISODE_GAP).cumsum()
-    return [
-        Episode(
-            f"faults[{enumerate_briefly(sorted(set(rows['fault'])))}]",
-            sorted(set(rows["what"])),
-            rows["node"].nunique(),
-            int(rows["changes"].sum()),
-            float(rows["t"].min()),
-            float(rows["t"].max()),
-        )
-        for _, rows in corrupted.groupby(corrupted["fault"].map(groups))
-    ]
+    episodes = []
+    for _, rows in corrupted.groupby(corrupted["fault"].map(groups)):
+        name = f"faults[{enumerate_briefly(sorted(set(rows['fault'])))}]"
+        what = sorted(set(rows["what"]))
+        span = float(rows["t"].min()), float(rows["t"].max())
+        episodes.append(Episode(name, what, rows["node"].nunique(), int(rows["changes"].sum()), *span))
+    return episodes
 
 
 def _with_verdict(episode: Episode, audit: Audit, until: float, interrupted: bool) -> Episode:

@@ -1,14 +1,17 @@
-"""The HTML report of several runs: its page, and the content for the seeds of one setting."""
+"""The HTML report of several runs: of the seeds of one setting, or of a study with its tests and losses."""
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
 import pandas as pd
 
-from roamcast.analysis.comparison.groups import RunGroup, runs_of
+from roamcast.analysis.comparison.compare import Comparison
+from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, partition, runs_of
+from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS, following_keys
 from roamcast.analysis.definitions.reasons import REASONS
 from roamcast.analysis.definitions.registry import SAFETY, Metric, require_metric, with_counters
 from roamcast.analysis.errors import file_errors
@@ -17,7 +20,8 @@ from roamcast.analysis.io.run import REPORT_FILE
 from roamcast.analysis.metrics import aggregate
 from roamcast.analysis.report import charts, line_styles, out_file
 from roamcast.analysis.report.page import format_cell, render_page
-from roamcast.analysis.report.studies import worst_disruptions
+from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
+from roamcast.analysis.report.studies import axes, comparison_table, key_labels, loss_tables, worst_disruptions
 from roamcast.analysis.report.studies.comparison_table import Cell, Row, Table
 from roamcast.analysis.report.text import Summary, format_estimate
 from roamcast.diagnostics import Diagnostic
@@ -27,6 +31,11 @@ LISTED = (
     *("latency_median", "latency_p95", "hops_mean", "bytes_per_delivery"),
 )
 PLOTTED = ("ratio", "ratio_all", "latency_median", "bytes_per_delivery", "interruption_median")
+HEADLINE_METRICS = (*BRIEF_METRICS, "ratio_to_bound", "interruption_median")
+# The chart of delivery over time has a line for each run, and is legible with up to this many settings.
+MAX_SETTINGS_OVER_TIME = 3
+# More lines than one figure can hold are divided into figures of this many.
+LINES_PER_PART = 6
 MAX_DISRUPTIONS = 10
 
 
@@ -179,3 +188,58 @@ def _count_by_time(run: RunSummary, window: tuple[float, float]) -> pd.DataFrame
     with file_errors(run.tables.root):
         counts = [aggregate.partial_counts(batch, window) for batch in run.tables.batches("outcomes")]
     return aggregate.merge_counts(counts, window).bins if counts else pd.DataFrame()
+
+
+def write_comparison(
+    comparisons: Sequence[Comparison],
+    trends: Sequence[Comparison],
+    diagnostics: Sequence[Diagnostic],
+    styles: line_styles.RunStyles,
+    failed: Sequence[str],
+    path: Path,
+    conclusions: Sequence[str] = (),
+) -> None:
+    """Write the report of a study. `failed` has a line for each run that is left out. Raises AnalysisError."""
+    groups = [setting.group for block in comparison_table.blocks(comparisons) for setting in block]
+    runs = runs_of(groups)
+    names = key_labels.group_names(runs, key_labels.distinguishing_keys(runs))
+    named = [replace(group, label=names.get(group.label, group.label)) for group in groups]
+    figures = list(_figures(named, runs, styles))
+    if len(named) <= MAX_SETTINGS_OVER_TIME:
+        figures += delivery_over_time(named, styles)
+    tables = {
+        "findings": comparison_table.build(comparisons, trends, BRIEF_METRICS)._replace(title="Results"),
+        "numbers": comparison_table.build(comparisons, trends)._replace(title="Comparison"),
+        "budget": loss_tables.budget(named),
+        "losses": loss_tables.reasons(named),
+    }
+    title, _, repetitions = comparison_table.title(groups).rpartition(": ")
+    subtitle = f"{len(groups)} settings, {len(runs)} runs: {repetitions}"
+    filled = {name: table for name, table in tables.items() if table.headings}
+    page = Page(title, subtitle, figures, filled, conclusions)
+    write_page(page, named, diagnostics, failed, path)
+
+
+def _figures(groups: Sequence[RunGroup], runs: Runs, styles: line_styles.RunStyles) -> Iterator[Figure]:
+    """Yield each metric against the numeric key with the most values, or else with a row for each setting."""
+    differs_in_keys = len(partition(runs, factors(runs))) == len(groups)  # unlike one setting before and after a change
+    for metric in shown_metrics([*HEADLINE_METRICS, *following_keys(runs)], groups):
+        key = metric.key
+        heading = metric.name[0].upper() + metric.name[1:]
+        chart = axes.chart_runs(runs, key, None, (), None, styles) if differs_in_keys else None
+        if chart is not None and is_ordered(chart.points["x"]):
+            for part, suffix in _parts(chart):
+                yield Figure(heading, key + suffix, charts.metric_against_key(part), metric.description)
+        else:
+            yield Figure(heading, key, metric_by_group(metric, groups, styles), metric.description)
+
+
+def _parts(chart: Chart) -> Iterator[tuple[Chart, str]]:
+    """Yield charts of a legible number of lines, each with the end of its file name."""
+    lines = list(chart.points["line"].unique())
+    if len(lines) <= MAX_LINES:
+        yield chart, ""
+        return
+    for number, first in enumerate(range(0, len(lines), LINES_PER_PART), 1):
+        is_shown = chart.points["line"].isin(lines[first : first + LINES_PER_PART])
+        yield replace(chart, points=chart.points[is_shown]), f"-{number}"

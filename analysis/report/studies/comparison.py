@@ -81,10 +81,10 @@ class ComparisonReport:
         """Write a .json, .csv, .tex or .html file. Raises AnalysisError."""
         out_file.check_name(path := Path(path), FORMATS)
         if path.suffix == ".html":
-            from roamcast.analysis.report.studies import study_report
+            from roamcast.analysis.report.studies import combined
 
             tested = self.comparisons, self.trend_comparisons
-            study_report.write(*tested, self.diagnostics, self.styles, self.failed, path, self.conclusions)
+            combined.write_comparison(*tested, self.diagnostics, self.styles, self.failed, path, self.conclusions)
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":

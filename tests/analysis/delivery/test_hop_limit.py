@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from roamcast.analysis.delivery.event import PublishedEvent
-from roamcast.analysis.delivery.hop_limit import hosts_within_limit
+from roamcast.analysis.delivery.expected import hosts_within_limit
 from roamcast.analysis.network.reachability import ContactGraph
 from tests.analysis.support.chain import END, associations, chain
 

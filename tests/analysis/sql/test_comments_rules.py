@@ -1,6 +1,6 @@
 """The comments that the files of views and the tables declare."""
 
-from roamcast.analysis.sql.comments import _declared_comments
+from roamcast.analysis.sql.views import _declared_comments
 
 
 def test_a_line_may_describe_several_columns_and_a_table_has_its_own_comments():
