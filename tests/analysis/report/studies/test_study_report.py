@@ -4,6 +4,7 @@ import io
 import json
 import math
 import re
+from dataclasses import replace
 
 import pandas as pd
 
@@ -42,6 +43,13 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     positions = [page.index(text) for text in texts]
     assert positions == sorted(positions)
     assert "<td>5.0\u00a0%<" in page
+
+
+def test_conclusions_stand_as_text_above_the_results(tmp_path):
+    comparison = replace(study([20.0], ["timed", "path"]).compare(), conclusions=["Try <path>.", "Then measure."])
+    comparison.save(tmp_path / "report.html")
+    above = (tmp_path / "report.html").read_text().partition('<h2 id="findings">')[0]
+    assert re.findall(r'<p class="conclusion">(.*)</p>', above) == ["Try &lt;path&gt;.", "Then measure."]
 
 
 def cells(page, heading):
