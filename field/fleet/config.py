@@ -1,6 +1,6 @@
 """The fleet file (docs/reference/fleet-file.md)."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -19,7 +19,7 @@ from roamcast.topologies.scenario import inheritance, loader
 from roamcast.topologies.scenario.errors import from_validation
 from roamcast.topologies.scenario.schema.base import AsTuple, Section
 
-MANAGED_KEYS = ("id", "roam", *settings.PATHS)  # of the node file; the fleet sets these itself
+MANAGED_KEYS = ("id", *settings.PATHS)  # of the node file; the fleet sets these itself
 Topics = Annotated[tuple[str, ...], AsTuple]
 
 
@@ -105,19 +105,22 @@ def load(path: Path) -> Fleet:
     tables = loader.read(path)
     if "run" in tables:
         raise ScenarioError([f'{path}: a scenario; give a fleet file, with `scenario = "{path.name}"` and `devices`'])
-    shared = _pop_node_keys(tables)
-    own = [_pop_node_keys(table) for table in tables["devices"]] if isinstance(tables.get("devices"), list) else []
+    shared = _pop_node_keys(path, tables)
+    rows = tables["devices"] if isinstance(tables.get("devices"), list) else []
+    own = [_pop_node_keys(path, table) for table in rows]
     try:
         file = _FleetFile.model_validate(tables)
     except ValidationError as error:
         raise ScenarioError(from_validation(path, error, _FleetFile)[0]) from None
-    devices = [_device(path, file, table, shared | keys) for table, keys in zip(file.devices, own, strict=True)]
     scenario = _load_scenario(path.parent / file.scenario, file)
-    for device in devices:
+    devices = []
+    for table, own_keys in zip(file.devices, own, strict=True):
+        role = {"roam": True} if table.id in scenario.workload.roam else {}
+        device = _device(path, file, table, shared | own_keys | role)
         if device.id >= len(scenario.names):
             hint = f"{file.scenario} has the hosts 0 to {len(scenario.names) - 1}; give one of those"
             raise ScenarioError.at(path, device.host, f"the id {device.id}", hint)
-    devices = [_as_client(path, device) if device.id in scenario.workload.roam else device for device in devices]
+        devices.append(device)
     try:
         runner.check(scenario)
         schedules = desk.schedules(scenario, range(len(devices))) if file.desk else {}
@@ -128,10 +131,13 @@ def load(path: Path) -> Fleet:
     return Fleet(path, *_split_conflicts(path, devices), scenario, keys, wheelhouse, schedules, file.management)
 
 
-def _pop_node_keys(table: object) -> dict[str, Any]:
-    """Remove and return the keys that go into node.toml unchanged."""
+def _pop_node_keys(path: Path, table: object) -> dict[str, Any]:
+    """Remove and return the keys that go into node.toml unchanged. Raises ScenarioError."""
     if not isinstance(table, dict):
         return {}
+    if "roam" in table:
+        hint = "list the ids of the roaming clients in the scenario instead, as in workload.roam = [2]"
+        raise ScenarioError.at(path, "roam", "a key of the node file that the fleet sets itself", hint)
     names = settings.TOP_LEVEL_KEYS.keys() - {*MANAGED_KEYS, *_FleetFile.model_fields}
     return {key: table.pop(key) for key in list(table) if key in names}
 
@@ -141,7 +147,10 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
         node_file.setdefault("interface", "wlan0")
     if radio := file.radio | table.radio:
         node_file["radio"] = radio
-    _check_node_file(path, node_file)
+    try:
+        settings.parse(path, node_file)
+    except settings.SettingsError as error:
+        raise ScenarioError(str(error).splitlines()) from None
     topics = table.mqtt if "mqtt" in table.model_fields_set else file.mqtt
     for topic in topics:
         if not is_pattern(topic):
@@ -153,19 +162,6 @@ def _device(path: Path, file: _FleetFile, table: _DeviceTable, node_file: dict[s
     }
     words = tuple(word for flag, value in options.items() if value for word in (flag, str(value)))
     return Device(table.id, table.host, words, topics, node_file)
-
-
-def _as_client(path: Path, device: Device) -> Device:
-    node_file = device.node_file | {"roam": True}
-    _check_node_file(path, node_file)
-    return replace(device, node_file=node_file)
-
-
-def _check_node_file(path: Path, node_file: dict[str, Any]) -> None:
-    try:
-        settings.parse(path, node_file)
-    except settings.SettingsError as error:
-        raise ScenarioError(str(error).splitlines()) from None
 
 
 def _load_scenario(path: Path, file: _FleetFile) -> Scenario:

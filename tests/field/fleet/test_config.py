@@ -127,8 +127,11 @@ def test_only_the_scenario_makes_a_device_a_roaming_client_and_that_has_one_inte
     broker, client = small(tmp_path, scenario=roaming).devices
     assert (broker.node_file, client.node_file) == ({"interface": "wlan0"}, {"interface": "wlan0", "roam": True})
     assert (broker.roams, client.roams) == (False, True)
-    with pytest.raises(ScenarioError, match="roam"):
+    advice = r"roam: found a key .*; list the ids .* in the scenario instead, as in workload.roam = \[2\]"
+    with pytest.raises(ScenarioError, match=advice):
         small(tmp_path, "roam = true")
+    with pytest.raises(ScenarioError, match=advice):
+        load(tmp_path, "id = 7,", "id = 7, roam = true,")
     with pytest.raises(ScenarioError, match="a roaming client is no gateway"):
         small(tmp_path, 'interface = ["wlan0", "eth0"]', roaming)
 
