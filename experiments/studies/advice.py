@@ -20,8 +20,9 @@ from roamcast.analysis.definitions.registry import BY_KEY, HIGHER
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.report.studies import comparison_table, loss_tables
 from roamcast.analysis.report.studies.comparison import ComparisonReport
+from roamcast.diagnostics import Diagnostic
 from roamcast.experiments.studies import variants
-from roamcast.experiments.studies.study import SweepResults
+from roamcast.experiments.studies.study import SweepResults, report_warnings
 from roamcast.experiments.studies.variants import Variant
 from roamcast.node.schema import config
 from roamcast.topologies.scenario import examples, loader
@@ -114,6 +115,11 @@ class Advice(SweepResults):
         sections.append("\n".join([f"Ranked by {BY_KEY[self.metric].name}.", *conclusions]))
         return "\n\n".join(sections)
 
+    def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:
+        """Write the study's report with the variants in their ranking. It shows `warnings` beside those of the runs."""
+        given = [Diagnostic("mixed-runs", "", text) for text in warnings]
+        replace(self.ranking, diagnostics=[*given, *self.ranking.diagnostics]).save(path)
+
     def _row(self, comparison: Comparison) -> MetricDifference | None:
         return comparison_table.Setting(comparison.right, comparison).difference(BY_KEY[self.metric])
 
@@ -174,12 +180,15 @@ def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | N
     tried = []
     if not draft.lists_variants:
         tried = list(suitable_variants(draft, large_parts(baselines)))
-        results = sweep(draft.build(tried))
+        study = draft.build(tried)
+        results = sweep(study)
     if not factors(results.runs):
         raise AnalysisError(
             results.failed[0] if results.failed else f"{draft.path}: found no variant; add [[settings]]"
         )
-    return Advice(results, metric or _default_metric(baselines), tried, is_chosen=metric is not None)
+    advice = Advice(results, metric or _default_metric(baselines), tried, is_chosen=metric is not None)
+    advice.write_report(advice.report, report_warnings(study, advice.outcome.table))
+    return advice
 
 
 def large_parts(baselines: Sequence[RunGroup]) -> set[str]:

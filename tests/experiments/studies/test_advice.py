@@ -64,6 +64,14 @@ def test_it_writes_an_ordinary_study_with_the_same_verdicts(results, folder):
     assert 'id="budget"' in results.report.read_text()
 
 
+def test_the_report_has_the_ranking(results):
+    page = results.report.read_text()
+    table = page[page.index('id="findings"') :]
+    ranked = [one.right.label for one in results.ranking.comparisons]
+    assert ranked != [label for label in results.settings() if label in ranked]
+    assert ranked == sorted(ranked, key=table.index)
+
+
 def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, folder):
     (folder / "own.toml").write_text(
         'base = "relay.toml"\nseeds = "1-2"\n[[settings]]\nlabel = "mine"\n'
