@@ -99,20 +99,28 @@ def find_wmediumd(cwd: Path) -> str | None:
     return shutil.which("wmediumd", path=environment(cwd)["PATH"])
 
 
-def missing() -> list[str]:
-    """Return one message for all absent parts, and one for each that does not start, each with its fix."""
+def _inspect() -> tuple[list[str], dict[Source, str]]:
+    """Return the names of the absent parts, and a message with its fix for each source that does not start."""
     cwd = Path.cwd()
     python, modules = find_python(cwd)
-    wmediumd = find_wmediumd(cwd)
     absent = [name for module, name in _MODULE_NAMES.items() if module in modules]
-    absent += [] if wmediumd else ["wmediumd"]
+    faults = {}
+    if not modules and (fault := _import_fault(python, cwd)):
+        advice = _advice("PYTHONPATH", "mn_wifi", cwd)
+        faults[MININET_WIFI] = f"{python} cannot import Mininet-WiFi ({fault}); {advice}"
+    if (wmediumd := find_wmediumd(cwd)) is None:
+        absent.append("wmediumd")
+    elif fault := _wmediumd_fault(wmediumd, cwd):
+        faults[WMEDIUMD] = f"{wmediumd} does not start ({fault}); {_advice('PATH', 'wmediumd', cwd)}"
+    return absent, faults
+
+
+def missing() -> list[str]:
+    """Return one message for all absent parts, and one for each that does not start, each with its fix."""
+    absent, faults = _inspect()
     absent += [program for program in DEBIAN_PACKAGES if programs.which(program) is None]
     problems = [f"world mininet needs {', '.join(absent)}; {SETUP_ADVICE}"] if absent else []
-    if not modules and (fault := _import_fault(python, cwd)):
-        problems.append(f"{python} cannot import Mininet-WiFi ({fault}); {_advice('PYTHONPATH', 'mn_wifi', cwd)}")
-    if wmediumd and (fault := _wmediumd_fault(wmediumd, cwd)):
-        problems.append(f"{wmediumd} does not start ({fault}); {_advice('PATH', 'wmediumd', cwd)}")
-    return problems
+    return [*problems, *faults.values()]
 
 
 def missing_for_access_points() -> list[str]:
@@ -123,15 +131,9 @@ def missing_for_access_points() -> list[str]:
 
 def unusable_sources() -> list[Source]:
     """Return those of Mininet-WiFi and wmediumd that are absent or do not start."""
-    cwd = Path.cwd()
-    python, modules = find_python(cwd)
-    wmediumd = find_wmediumd(cwd)
-    unusable = []
-    if "mn_wifi" in modules or (not modules and _import_fault(python, cwd)):
-        unusable.append(MININET_WIFI)
-    if wmediumd is None or _wmediumd_fault(wmediumd, cwd):
-        unusable.append(WMEDIUMD)
-    return unusable
+    absent, faults = _inspect()
+    sources = {"Mininet-WiFi": MININET_WIFI, "wmediumd": WMEDIUMD}
+    return [source for name, source in sources.items() if name in absent or source in faults]
 
 
 def _advice(variable: str, name: str, cwd: Path) -> str:
