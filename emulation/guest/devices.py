@@ -11,7 +11,7 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -19,6 +19,7 @@ from roamcast.emulation.guest import uml
 from roamcast.emulation.guest.init import IFF_UP, SIOCSIFFLAGS
 from roamcast.emulation.guest.relay import POLL, Mailbox
 from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.plan import RealDevices
 
 NOTE = "this run used the guest (user-mode Linux) in real time: all emulated hosts shared one core"
 SIOCSIFNAME = 0x8923  # netdevice(7)
@@ -26,7 +27,7 @@ CLOCK_SAMPLES = 50
 
 
 class Devices(NamedTuple):
-    """What the guest must know of a run's devices. The last three are those of `RealTimeRun`."""
+    """What the guest must know of a run's devices. The last three are those of `RealDevices`."""
 
     interfaces: list[str]  # in the order of the ports on the kernel's command line
     controlled: list[int]  # the hosts whose devices the run starts and stops
@@ -55,14 +56,12 @@ class _Request(NamedTuple):
 
 
 class Outside:
-    """This machine's end. `channels` lead to the devices by host, and `announce` gets the run's start."""
+    """This machine's end, which serves `devices` as a run outside a guest does."""
 
-    def __init__(self, scratch: Path, channels: Mapping[int, Channel], announce: Callable[[float], None]) -> None:
+    def __init__(self, scratch: Path, devices: RealDevices) -> None:
         self._incoming = Mailbox(scratch, "to-devices")
         self._outgoing = Mailbox(scratch, "from-devices")
-        self._channels = channels
-        self._announce = announce
-        self.clock_error = 0.0  # s by which the guest may misjudge this machine's clock
+        self._devices = devices
 
     def exchange(self) -> None:
         """Pass on all pending messages. Raises OSError."""
@@ -72,12 +71,12 @@ class Outside:
                     self._outgoing.send(time.monotonic())
                     self._incoming.wait(POLL)  # for the next request, since any delay adds to the error
                 case _ClockResult(error):
-                    self.clock_error = error
+                    self._devices.clock_error = error
                 case _Announcement(began):
-                    self._announce(began)
+                    self._devices.announce(began)
                 case _Request(host, request):
-                    self._channels[host].send(request)
-        for host, channel in self._channels.items():
+                    self._devices.channels[host].send(request)
+        for host, channel in self._devices.channels.items():
             while reply := channel.receive(0.0):
                 self._outgoing.send(_Request(host, reply))
 

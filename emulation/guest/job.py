@@ -11,7 +11,8 @@ from roamcast.emulation import runner, worlds
 from roamcast.emulation.guest import devices
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.launcher import RealTimeRun, RealTimeWorld, scenario_problems
+from roamcast.emulation.realtime.launcher import RealTimeWorld, scenario_problems
+from roamcast.emulation.realtime.plan import RealDevices
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.base import Progress, Refusal, WorldError
 from roamcast.mobility import Movement
@@ -52,7 +53,7 @@ def main(scratch: Path) -> None:
 
     run = world.prepare(scenario, movement, report, updates.send)
     if real is not None:
-        _connect(run, real, scratch)
+        run.devices = _connect(real, scratch)
     failure = None
     try:
         (path / "control").mkdir(exist_ok=True)
@@ -63,13 +64,10 @@ def main(scratch: Path) -> None:
     updates.send(Status(run.now(), run.manifest_entries(), failure))
 
 
-def _connect(run: RealTimeRun, real: devices.Devices, scratch: Path) -> None:
-    """Give the run what the caller has given to its stand-in outside."""
-    run.radio_ports = real.radio_ports
-    run.device_macs = real.macs
-    run.start_delay = real.start_delay
-    if real.controlled:
-        inside = devices.Inside(scratch, real.controlled)
-        inside.compare_clocks()
-        run.device_channels = inside.channels
-        run.on_announcement = inside.announce
+def _connect(real: devices.Devices, scratch: Path) -> RealDevices:
+    """Return the guest's end of the devices that the caller has started outside."""
+    if not real.controlled:
+        return RealDevices(radio_ports=real.radio_ports)
+    inside = devices.Inside(scratch, real.controlled)
+    inside.compare_clocks()
+    return RealDevices(real.macs, inside.channels, real.start_delay, inside.announce, radio_ports=real.radio_ports)

@@ -8,7 +8,6 @@ import copy
 import os
 import shutil
 import socket
-from collections.abc import Callable
 from pathlib import Path
 
 from roamcast.emulation import worlds
@@ -16,7 +15,7 @@ from roamcast.emulation.guest import GuestError, cache, devices, job, machine, s
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel, port, programs
 from roamcast.emulation.realtime import launcher, virtual
-from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.plan import RealDevices
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Notify, Progress, Refusal, Report, WorldError
@@ -122,12 +121,7 @@ class GuestRun:
         fidelity = {"real_time": True} if self._interfaces else virtual.annotate({})
         self._status = job.Status(0.0, {"workload": {}, "fidelity": fidelity})
         self.stopping = False
-        # These four serve the real devices that the run has started, as in `RealTimeRun`.
-        self.device_macs: dict[int, bytes] = {}
-        self.device_channels: dict[int, Channel] = {}
-        self.start_delay = 0.0
-        self.on_announcement: Callable[[float], None] = lambda began: None
-        self.clock_error = 0.0  # s; bounds the error of the time that `on_announcement` gets
+        self.devices = RealDevices()
 
     @property
     def begun(self) -> bool:
@@ -188,7 +182,7 @@ class GuestRun:
     def _follow(self, guest: machine.Machine, path: Path) -> None:
         requests, updates, exits = (Mailbox(guest.scratch, name) for name in ("requests", "updates", "exit"))
         requests.send(job.Job(self._scenario, self._movement, path, self._devices()))
-        outside = devices.Outside(guest.scratch, self.device_channels, self.on_announcement)
+        outside = devices.Outside(guest.scratch, self.devices)
         self._boot(guest, path)
         code = None
         stop_sent = False
@@ -199,7 +193,6 @@ class GuestRun:
             guest.paced = self._paced and self.begun and not self.stopping
             guest.poll()
             outside.exchange()
-            self.clock_error = outside.clock_error
             code = next(exits.received(), None)
             for message in updates.received():
                 self._handle(message)
@@ -210,7 +203,8 @@ class GuestRun:
         if not self._interfaces:
             return None
         radios = frozenset(filter(port.is_radio, self._interfaces))
-        return devices.Devices(self._interfaces, list(self.device_channels), radios, self.device_macs, self.start_delay)
+        own = self.devices
+        return devices.Devices(self._interfaces, list(own.channels), radios, own.macs, own.start_delay)
 
     def _boot(self, guest: machine.Machine, path: Path) -> None:
         memory = machine.MEMORY + MEMORY_PER_HOST * len(self._movement)

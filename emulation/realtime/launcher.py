@@ -9,7 +9,6 @@ import signal
 import sys
 import time
 import traceback
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +17,7 @@ from roamcast.emulation.middleware import registry
 from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.capacity import Forecast, forecast
 from roamcast.emulation.realtime.ipc import Channel, release_all_but
-from roamcast.emulation.realtime.plan import Backend, Plan
+from roamcast.emulation.realtime.plan import Backend, Plan, RealDevices
 from roamcast.emulation.realtime.processes import Failed, Refused
 from roamcast.emulation.realtime.supervisor import Supervisor
 from roamcast.emulation.records import DiskFull
@@ -51,7 +50,7 @@ class RealTimeWorld:
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> RealTimeRun:
         expected = forecast(scenario, movement)
         # The guest cannot measure its processor's speed. The load of another system is unknown.
-        if not virtual.has_guest_kernel() and scenario.middleware is None:
+        if not virtual.in_guest() and scenario.middleware is None:
             notify(str(expected))
         if warning := _arp_table_warning(scenario):
             notify(warning)
@@ -141,13 +140,7 @@ class RealTimeRun:
         self._expected = expected
         self._progress = progress
         self.stopping = False
-        # These four serve the real devices that the run has started. See `Plan` for the first three.
-        self.device_macs: dict[int, bytes] = {}
-        self.device_channels: dict[int, Channel] = {}
-        self.start_delay = 0.0
-        self.on_announcement: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
-        self.clock_error = 0.0  # s; bounds the error of that time
-        self.radio_ports: frozenset[str] = frozenset()  # see `Plan`
+        self.devices = RealDevices()
         self._now = 0.0
         self._epoch: float | None = None
         self._creation_seconds: float | None = None  # s until all hosts were there
@@ -171,7 +164,7 @@ class RealTimeRun:
             "epoch": self._epoch,
             "workload": self._workload,
             "limits": self._scenario.run.fidelity.model_dump(),
-            "fidelity": virtual.annotate(fidelity) if virtual.in_guest() else fidelity,
+            "fidelity": virtual.annotate(fidelity) if virtual.has_virtual_time() else fidelity,
         }
 
     def run(self, directory: RunDirectory) -> None:
@@ -194,10 +187,7 @@ class RealTimeRun:
     def _run(self, plan: Plan) -> None:
         if self._scenario.netns.neighbors == "permanent":
             plan.neighbors = netlink.permanent_neighbors(plan.hosts)
-        plan.device_macs = self.device_macs
-        plan.device_channels = self.device_channels
-        plan.radio_ports = self.radio_ports
-        plan.start_delay = self.start_delay
+        plan.devices = self.devices
         here, there = Channel.pair()
         pid = _start(plan, there)
         there.close()
@@ -225,7 +215,7 @@ class RealTimeRun:
             self._startup_seconds = message.get("up", self._startup_seconds)
             self._creation_seconds = message.get("made", self._creation_seconds)
             if "began" in message:
-                self.on_announcement(message["began"])
+                self.devices.announce(message["began"])
             if "now" in message:
                 self._now = message["now"]
                 if self._progress is not None:
@@ -319,7 +309,7 @@ def _supervise(plan: Plan, channel: Channel) -> None:
         for descriptor, target in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, target)
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
-        channels = [channel, *plan.device_channels.values()]
+        channels = [channel, *plan.devices.channels.values()]
         release_all_but({plan.poll.fileno(), *(kept.fileno() for kept in channels)})
         Supervisor(plan, channel).run()
     except Failed as error:

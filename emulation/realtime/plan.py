@@ -125,6 +125,18 @@ class Backend:
 
 
 @dataclass(slots=True)
+class RealDevices:
+    """What a run must know of its real devices. The run's caller fills it in for those that it has started."""
+
+    macs: dict[int, bytes] = field(default_factory=dict)  # by host
+    channels: dict[int, Channel] = field(default_factory=dict)  # by host: takes a worker's requests to the device
+    start_delay: float = 0.0  # further seconds between the announcement of the start and the start
+    announce: Callable[[float], None] = lambda began: None  # gets the start on the monotonic clock
+    clock_error: float = 0.0  # s; bounds the error of that time
+    radio_ports: frozenset[str] = frozenset()  # in the guest: the interfaces that are radios outside
+
+
+@dataclass(slots=True)
 class Plan:
     """The state of a run, created before any process is forked."""
 
@@ -139,10 +151,7 @@ class Plan:
     network: Channel | None = None  # to Mininet-WiFi's process
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
     notes: list[str] = field(default_factory=list)  # from that process, for the manifest
-    device_macs: dict[int, bytes] = field(default_factory=dict)  # by host, of the real devices that the run has started
-    device_channels: dict[int, Channel] = field(default_factory=dict)  # by host: takes a worker's requests to those
-    start_delay: float = 0.0  # further seconds between the announcement of the start and the start, for those devices
-    radio_ports: frozenset[str] = frozenset()  # in the guest: the interfaces that are radios outside
+    devices: RealDevices = field(default_factory=RealDevices)
     churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host
     medium: ProcessStats = field(init=False)

@@ -168,10 +168,10 @@ class Hosts:
         for process in self.workers:
             for number in process.hosts:
                 self.all[number].worker = process
-        for number, channel in plan.device_channels.items():
+        for number, channel in plan.devices.channels.items():
             self.all[number].worker = DeviceWorker([number], REMOTE_PID, channel)
         worker_exits, self._exits_sender = Channel.pair()
-        self.exits = [worker_exits, *plan.device_channels.values()]  # these report the nodes that have ended
+        self.exits = [worker_exits, *plan.devices.channels.values()]  # these report the nodes that have ended
         self._waiting: list[tuple[int, Channel]] = []  # the processes that wait for the run to begin, with a host each
         # externally suspended processes: (host, pid) -> (role, since)
         self._suspended: dict[tuple[int, int], tuple[str, float]] = {}

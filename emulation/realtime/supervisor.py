@@ -131,7 +131,7 @@ class Supervisor:
         hosts.prepare()
         self._from_medium("prepared")
         self._monitors = self._interfaces.begin({host.number: host.monitor for host in hosts.all if host.monitor >= 0})
-        began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.start_delay
+        began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts + plan.devices.start_delay
         self._scheduler.began = began
         epoch = time.time() + (began - time.monotonic())
         self._medium.send({"began": began, "epoch": epoch})

@@ -14,13 +14,13 @@ NOTE = (
 
 
 def in_guest() -> bool:
-    """Return whether this process runs in the guest, in virtual time."""
+    """Return whether this process runs in the guest."""
+    return SHARES in os.environ
+
+
+def has_virtual_time() -> bool:
+    """Return whether this process runs in the guest, unless that keeps real time for a run's real devices."""
     return VARIABLE in os.environ
-
-
-def has_guest_kernel() -> bool:
-    """Like `in_guest`, but also true in a guest that keeps real time for a run's real devices."""
-    return in_guest() or SHARES in os.environ
 
 
 def discards(path: Path) -> bool:

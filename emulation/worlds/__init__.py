@@ -1,40 +1,16 @@
-"""The worlds in which nodes run, one folder each, and a table of them by name.
+"""The worlds in which nodes run, one folder each.
 
 Worlds are loaded on demand, so the simulator does not depend on Linux.
 """
 
-from collections.abc import Callable
+from importlib import import_module
 
 from roamcast.emulation.worlds.base import World
 
+WORLDS = ("sim", "netns", "hwsim", "mininet")
+
 
 def named(name: str) -> World:
-    """Return the world of that name. Raises KeyError."""
-    return WORLDS[name]()
-
-
-def _sim() -> World:
-    from roamcast.emulation.worlds.sim.world import WORLD
-
-    return WORLD
-
-
-def _netns() -> World:
-    from roamcast.emulation.worlds.netns.world import WORLD
-
-    return WORLD
-
-
-def _hwsim() -> World:
-    from roamcast.emulation.worlds.hwsim.world import WORLD
-
-    return WORLD
-
-
-def _mininet() -> World:
-    from roamcast.emulation.worlds.mininet.world import WORLD
-
-    return WORLD
-
-
-WORLDS: dict[str, Callable[[], World]] = {"sim": _sim, "netns": _netns, "hwsim": _hwsim, "mininet": _mininet}
+    """Return one of the WORLDS by its name."""
+    world: World = import_module(f"{__name__}.{name}.world").WORLD
+    return world

@@ -1,6 +1,6 @@
 """The interface of a world: it checks that a scenario can run on this machine, and creates runs of it.
 
-`emulation.runner` runs them; `emulation.worlds` has the table of all worlds by name.
+`emulation.runner` runs them; `emulation.worlds` finds each world by name.
 """
 
 from collections.abc import Callable

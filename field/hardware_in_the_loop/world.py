@@ -99,8 +99,8 @@ class RunWithDevices:
             undo.enter_context(session)
             undo.push(partial(self._release, session))
             self._start(session, undo)
-            self._run.start_delay = start_plan.LEAD
-            self._run.on_announcement = partial(self._announce, session)
+            self._run.devices.start_delay = start_plan.LEAD
+            self._run.devices.announce = partial(self._announce, session)
             try:
                 self._run.run(directory)
             except WorldError:
@@ -133,7 +133,7 @@ class RunWithDevices:
                     "node": node,
                     "epoch": epoch,
                     "method": clock.method,
-                    "error": round(clock.error + self._run.clock_error, 6),
+                    "error": round(clock.error + self._run.devices.clock_error, 6),
                 }
                 for (node, epoch), clock in self._clocks.items()
             ]
@@ -156,7 +156,7 @@ class RunWithDevices:
         for device in fleet.devices:
             relay = self._relays[device] = Relay(session.connect(device), self._scenario, self._schedule)
             undo.callback(relay.close)
-            self._run.device_channels[device.id] = relay.supervisor_end
+            self._run.devices.channels[device.id] = relay.supervisor_end
         self._notify("the devices are ready; their deliveries are counted only after the run")
 
     def _require[T](
@@ -199,7 +199,7 @@ class RunWithDevices:
         remote = link.connect(connection, local, undo, self._notify)
         link.require_own_link(connection, remote, self._connected_interfaces)
         self._connected_interfaces.append(local)
-        self._run.device_macs[host] = remote.mac
+        self._run.devices.macs[host] = remote.mac
         # The smallest subnet with all hosts leaves the device's routes to other addresses in 10.0.0.0/8 intact.
         prefix = 32 - (len(self._movement) + 1).bit_length()
         address = f"{addresses.ipv4(host)}/{prefix}"

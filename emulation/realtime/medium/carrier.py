@@ -123,7 +123,7 @@ class RadioModel:
         self._active = self.air
         if self._captures is not None:
             self._captures.begin(epoch)
-        if not virtual.in_guest():  # where nothing is late, and every wake-up is expensive
+        if not virtual.has_virtual_time():  # where nothing is late, and every wake-up is expensive
             self._scheduler.call_at(HEARTBEAT, self._heartbeat)
 
     def discard(self) -> None:

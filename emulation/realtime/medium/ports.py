@@ -29,12 +29,12 @@ class Port:
         self._hosts = context.plan.hosts
         self._stations = context.stations
         self._now = context.scheduler.now
-        self._device = context.plan.device_macs.get(host)
+        self._device = context.plan.devices.macs.get(host)
         self._planned = addresses.mac(host)
         self._ip = addresses.ipv4(host).packed
         with socket.socket(fileno=os.dup(descriptor)) as sock:
             interface, *_, self._own = sock.getsockname()
-        self._is_radio = port.is_radio(interface) or interface in context.plan.radio_ports
+        self._is_radio = port.is_radio(interface) or interface in context.plan.devices.radio_ports
 
     def to_medium(self, frame: bytes) -> bytes | None:
         """Return a frame from the link as the medium must see it, or None if it is no part of the run."""

@@ -28,7 +28,7 @@ MIN_SLEEP_PER_HOST = 2e-6  # s
 MAX_COALESCING = 0.001  # s
 MAX_READY = 32  # devices read between two looks at the timers
 TICK = 1.0  # s between two records of the traffic
-FLUSH = 0.1 if virtual.in_guest() else 0.01  # s between flushes, one file at a time
+FLUSH = 0.1 if virtual.has_virtual_time() else 0.01  # s between flushes, one file at a time
 EXIT_TIMEOUT = 60.0  # s that the hosts' programs have to end
 GC_THRESHOLD = 50_000
 
@@ -50,7 +50,7 @@ class MediumProcess:
         self._up = set(range(plan.hosts)) - plan.late()  # hosts whose radios are on by the scenario
         self._running = True
         self.scheduler = RealTimeScheduler()
-        self.stations = Stations(plan.hosts, plan.ports, plan.device_macs)
+        self.stations = Stations(plan.hosts, plan.ports, plan.devices.macs)
         world = RecordWriter(plan.path / "world.jsonl", -1, self.scheduler.now)
         self._record = world.record
         self.carrier = plan.backend.carrier(

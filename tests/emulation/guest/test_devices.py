@@ -8,6 +8,7 @@ import pytest
 
 from roamcast.emulation.guest import devices
 from roamcast.emulation.realtime.ipc import Channel
+from roamcast.emulation.realtime.plan import RealDevices
 
 OFFSET = 5000.0  # s by which the guest's clock is behind
 
@@ -27,7 +28,8 @@ def test_requests_and_the_start_arrive_on_the_outer_clock_and_replies_at_their_h
         relays[host], channels[host] = Channel.pair()
     starts = []
     done = threading.Event()
-    outside = devices.Outside(tmp_path, channels, starts.append)
+    real = RealDevices(channels=channels, announce=starts.append)
+    outside = devices.Outside(tmp_path, real)
     inside = devices.Inside(tmp_path, [3, 7])
     outer_thread = threading.Thread(target=serve)
     outer_thread.start()
@@ -37,12 +39,12 @@ def test_requests_and_the_start_arrive_on_the_outer_clock_and_replies_at_their_h
         for host in (7, 3, 7):
             inside.channels[host].send({"start": host, "sent": 12.0})
             request = relays[host].receive(60)
-            assert request == {"start": host, "sent": pytest.approx(OFFSET + 12, abs=outside.clock_error + 1e-6)}
+            assert request == {"start": host, "sent": pytest.approx(OFFSET + 12, abs=real.clock_error + 1e-6)}
             relays[host].send({"host": host, "code": 0})
             assert inside.channels[host].receive(60) == {"host": host, "code": 0}
     finally:
         done.set()
         outer_thread.join()
         inside.channels[3].close()
-    assert starts == [pytest.approx(OFFSET + 10, abs=outside.clock_error + 1e-6)]
-    assert 0 < outside.clock_error < 1
+    assert starts == [pytest.approx(OFFSET + 10, abs=real.clock_error + 1e-6)]
+    assert 0 < real.clock_error < 1

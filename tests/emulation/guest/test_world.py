@@ -119,6 +119,7 @@ def test_the_job_reports_each_second_keeps_a_request_to_stop_and_ends_with_its_e
         raise WorldError("why")
 
     monkeypatch.setenv(virtual.VARIABLE, "1")
+    monkeypatch.setenv(virtual.SHARES, "[]")
     monkeypatch.setattr(job.kernel, "mount", lambda *_: None)
     monkeypatch.setattr(launcher, "forecast", lambda *_: SimpleNamespace(processors=1))
     monkeypatch.setattr(launcher.RealTimeRun, "run_in", run_in)

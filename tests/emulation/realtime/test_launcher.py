@@ -41,14 +41,14 @@ class Launched(launcher.RealTimeRun):
 def test_the_caller_follows_the_run_and_removes_only_what_is_empty(tmp_path, monkeypatch, neighbors):
     tick = {"now": 1.0, "published": 2, "delivered": 3, "hosts": None}
     run = Launched(monkeypatch, [*BEGINNING, tick, END], {"netns.neighbors": neighbors})
-    run.on_announcement = run.reports.append
-    run.start_delay, run.device_macs, run.stopping = 2.0, {1: b"device"}, True
+    run.devices.announce = run.reports.append
+    run.devices.start_delay, run.devices.macs, run.stopping = 2.0, {1: b"device"}, True
     (tmp_path / "hosts.log").write_text("a traceback" if neighbors == "frames" else "")
     (tmp_path / "live.json").touch()
     run.run_in(tmp_path)
     assert (run.reports, run.now(), run.begun) == ([5000.0, Progress(1.0, 60, 2, 3)], 60, True)
     assert [run.supervisor.receive() for _ in range(2)] == [{"stop": True}, None]
-    assert (run.plan.start_delay, run.plan.device_macs) == (2.0, {1: b"device"})
+    assert (run.plan.devices.start_delay, run.plan.devices.macs) == (2.0, {1: b"device"})
     assert bool(run.plan.neighbors) == (neighbors == "permanent")
     assert [path.name for path in tmp_path.iterdir()] == ["hosts.log"] * (neighbors == "frames")
     entries = run.manifest_entries()
@@ -96,8 +96,7 @@ def test_a_run_warns_if_its_hosts_may_fill_the_kernels_table_of_neighbors(monkey
 
 
 def test_a_guest_keeps_only_what_is_written_to_its_shares(tmp_path, monkeypatch):
-    monkeypatch.setenv(virtual.SHARES, f'["{tmp_path}/run", "/other"]')
     (tmp_path / "link").symlink_to(tmp_path / "run")
     assert not virtual.discards(tmp_path / "run2")
-    monkeypatch.setenv(virtual.VARIABLE, "1")
+    monkeypatch.setenv(virtual.SHARES, f'["{tmp_path}/run", "/other"]')
     assert [virtual.discards(tmp_path / name) for name in ("run/a", "link/a", "run2")] == [False, False, True]

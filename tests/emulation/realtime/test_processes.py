@@ -17,7 +17,7 @@ class Supervised(Hosts):
     def __init__(self, path):
         self.plan = chain_plan(path)
         self.plan.poll.close()
-        self.plan.device_channels[1], self.device = Channel.pair()
+        self.plan.devices.channels[1], self.device = Channel.pair()
         self.time = 12.5
         self.notices = []
         super().__init__(self.plan, self._note, lambda: self.time)
@@ -33,7 +33,7 @@ class Supervised(Hosts):
 
     def exit(self, number, epoch=None, code=0):
         self.device.send({"host": number, "epoch": epoch or self.all[number].epoch, "code": code})
-        self.on_exit(self.plan.device_channels[number])
+        self.on_exit(self.plan.devices.channels[number])
 
 
 @pytest.fixture

@@ -79,7 +79,7 @@ class Bench:
         self.caller, self._to_caller = children.pair()
 
     def now(self):
-        return self.children.time.now - 5000.056 - self.plan.start_delay
+        return self.children.time.now - 5000.056 - self.plan.devices.start_delay
 
     def count(self, counter, *counts):
         for stats, count in zip(self.plan.nodes, counts):
@@ -104,7 +104,7 @@ def bench(tmp_path, monkeypatch):
 def test_all_learn_the_same_start_and_the_caller_sees_each_second_with_its_faults(bench):
     changes = [(0.5, "crash"), (1.5, "start")]
     bench = bench({"faults": [{"at": at, "action": action, "host": 1} for at, action in changes]})
-    bench.plan.start_delay = 2.0
+    bench.plan.devices.start_delay = 2.0
     bench.count(fidelity.PUBLISHED, 1, 2, 4)
     bench.count(fidelity.DELIVERED, 10, 20, 40)
     bench.count(fidelity.NEIGHBORS, 1, 2, 1)

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcast.emulation.realtime.plan import RealDevices
 from roamcast.emulation.worlds.base import Refusal, WorldError
 from roamcast.field.fleet import FleetError, Unreachable, start_plan
 from roamcast.field.hardware_in_the_loop import link, monitor, world
@@ -25,15 +26,15 @@ class EmulatedRun:
 
     def __init__(self):
         self.stopping = self.begun = False
-        self.device_macs, self.device_channels, self.ports = {}, {}, {}
-        self.clock_error = 0.25
+        self.ports = {}
+        self.devices = RealDevices(clock_error=0.25)
         self.during = lambda: None
 
     def now(self):
         return 60.0
 
     def run(self, directory):
-        self.on_announcement(BEGAN)
+        self.devices.announce(BEGAN)
         self.begun = True
         (directory.path / "nodes").mkdir()
         (directory.path / "nodes/0.jsonl").write_bytes(line_of(delivery(2.5, "1.100.1", 1.0)))
@@ -117,8 +118,8 @@ def test_each_device_is_prepared_started_on_its_own_clock_collected_and_released
         assert pi.arguments_of("set_start_time") == [(times, None)]
     assert bench.checked_links == [[], ["eth1"]]
     emulated = bench.emulated
-    assert (emulated.device_macs, list(emulated.device_channels)) == ({1: b"eth1", 2: b"eth2"}, [1, 2])
-    assert emulated.start_delay == start_plan.LEAD
+    assert (emulated.devices.macs, list(emulated.devices.channels)) == ({1: b"eth1", 2: b"eth2"}, [1, 2])
+    assert emulated.devices.start_delay == start_plan.LEAD
     logs = written_records(tmp_path)
     assert logs[0][0]["published"] == pytest.approx(2)
     assert [one["t"] for one in logs[2] if one["kind"] == "published"] == pytest.approx([2, 3])

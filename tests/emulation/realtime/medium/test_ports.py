@@ -9,6 +9,7 @@ import pytest
 from roamcast.emulation.addresses import ipv4, mac
 from roamcast.emulation.realtime.medium import ports
 from roamcast.emulation.realtime.medium.stations import Stations
+from roamcast.emulation.realtime.plan import RealDevices
 
 OWN, DEVICE, ALL = bytes.fromhex("aa0000000001"), bytes.fromhex("b827eb000002"), b"\xff" * 6
 
@@ -31,7 +32,7 @@ def open_port(monkeypatch):
     def open_port(is_radio, is_started, radio_ports=()):
         device_macs = {2: DEVICE} if is_started else {}
         stations = Stations(3, {2: "eth1"}, device_macs)
-        plan = SimpleNamespace(hosts=3, device_macs=device_macs, radio_ports=radio_ports)
+        plan = SimpleNamespace(hosts=3, devices=RealDevices(device_macs, radio_ports=radio_ports))
         context = SimpleNamespace(plan=plan, stations=stations, scheduler=SimpleNamespace(now=lambda: 7.5))
         monkeypatch.setattr(ports.port, "is_radio", lambda interface: is_radio)
         return ports.Port(context, 2, 0), stations
