@@ -63,6 +63,13 @@ def print_report(text: str) -> None:
         print(line, file=sys.stderr if line.startswith("warning: ") else sys.stdout, flush=True)
 
 
+def aligned(rows: Iterable[Iterable[object]]) -> list[str]:
+    """Return the lines of a table whose columns are aligned on the left."""
+    cells = [list(map(str, row)) for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in cells]
+
+
 def write_bytes(data: bytes) -> None:
     """Write data to stdout unchanged. A terminal gets a line of escaped text instead."""
     if sys.stdout.isatty():

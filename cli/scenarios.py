@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from roamcast.topologies.scenario.scenario import Scenario
 
 MAX_LINES = 20  # of errors or commands
-MAX_LISTED_HOSTS = 8
 MAX_COMMAND_LENGTH = 2000
 ADAPTER_EXTRAS = {"mqtt": "mqtt", "zenoh": "middleware"}
 
@@ -113,13 +112,10 @@ def describe_commands(scenario: Scenario) -> list[str]:
     if scenario.topology is not None:
         lines.append(f"mininet.topology: this Python script {would_run}: {one_line(scenario.topology)}")
     for command, hosts in scenario.hosts.commands(len(scenario.names)).items():
-        names = ", ".join(scenario.naming.describe(host).removeprefix("host ") for host in hosts[:MAX_LISTED_HOSTS])
-        if len(hosts) > MAX_LISTED_HOSTS:
-            names += f" and {len(hosts) - MAX_LISTED_HOSTS} more"
         text = one_line(shlex.join(command))
         if len(text) > MAX_COMMAND_LENGTH:
             text = f"{text[:MAX_COMMAND_LENGTH]} ... ({len(text) - MAX_COMMAND_LENGTH:,} characters more)"
-        lines.append(f"hosts.command: host{'s' if len(hosts) > 1 else ''} {names} {would_run}: {text}")
+        lines.append(f"hosts.command: {scenario.naming.describe_all(hosts)} {would_run}: {text}")
     if len(lines) > MAX_LINES:
         lines[MAX_LINES:] = [f"hosts.command: and {len(lines) - MAX_LINES} more commands"]
     return lines

@@ -5,19 +5,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.console import escape, info, warn
+from roamcast.util.phrases import counted
 
 if TYPE_CHECKING:
     from roamcast.topologies.scenario.study import Study
 
 # Each trace gets a line of its own in a study of up to this many.
 MAX_LISTED_TRACES = 5
-
-
-def is_study(path: Path) -> bool:
-    """Return whether a file or an example is a study. Raises ScenarioError if it cannot be read."""
-    from roamcast.topologies.scenario import study
-
-    return study.is_study(path)
 
 
 def load(path: Path, keep: str = "tables", overrides: Mapping[str, object] = {}) -> Study:
@@ -42,8 +36,8 @@ def announce(loaded: Study, keep: str) -> Study:
 
 def describe_size(study: Study) -> str:
     """Return the numbers of settings, seeds and runs as a phrase."""
-    settings = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
-    seeds = f"{len(study.seeds)} seed{'s' if len(study.seeds) > 1 else ''}"
+    settings = counted(len(study.settings), "setting")
+    seeds = counted(len(study.seeds), "seed")
     if study.stop:
         return f"{settings}, up to {seeds} each: at most {study.runs:,} runs"
     return f"{settings}, {seeds} each: {study.runs:,} runs"

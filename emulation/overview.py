@@ -14,6 +14,7 @@ from roamcast.node.schema import config
 from roamcast.topologies.scenario.inputs.churn import is_down
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import Trace
+from roamcast.util.phrases import counted
 
 # The connected parts are counted at this many moments, spread evenly over the run.
 MAX_SNAPSHOTS = 10
@@ -35,7 +36,7 @@ def describe(scenario: Scenario) -> str:
     downtime = scenario.downtime()
     count = len(movement)
     duration = scenario.run.duration
-    facts = [f"{count:,} host{'s' * (count != 1)}"]
+    facts = [counted(count, "host")]
     if (speed := movement.mean_speed()) is not None:
         facts.append(f"mean speed {speed:.3g} m/s")
     down = sum(min(end, duration) - min(start, duration) for periods in downtime.values() for start, end in periods)

@@ -39,6 +39,7 @@ from roamcast.node import __version__
 from roamcast.node.schema import description
 from roamcast.util import sudo
 from roamcast.util.checksums import fingerprint
+from roamcast.util.phrases import abbreviate
 
 MANIFEST_BYTES = 1 << 14  # reserved at the start, so that the outcome can be written to a full disk
 MAX_LISTED_CAPTURES = 20
@@ -123,7 +124,7 @@ class RunDirectory:
             "stopped": None,
             "seconds": None,
             "machine": _machine(),
-            "packages": _versions(),
+            "packages": {name: metadata.version(name) for name in PACKAGES},
             "fidelity": {},
             "notes": [],
             **extra,
@@ -212,9 +213,7 @@ class RunDirectory:
             (self.path / TRUNCATED_CAPTURES).unlink()
         except OSError:
             return
-        shown = ", ".join(names[:MAX_LISTED_CAPTURES]) + (
-            f" and {len(names) - MAX_LISTED_CAPTURES} more" if len(names) > MAX_LISTED_CAPTURES else ""
-        )
+        shown = abbreviate(names, MAX_LISTED_CAPTURES)
         self.manifest["captures_cut"] = len(names)
         notes = self.manifest["notes"]
         assert isinstance(notes, list)
@@ -306,13 +305,3 @@ def _commit(git: Path) -> str | None:
 
 def _hash(text: str) -> str | None:
     return text if re.fullmatch("[0-9a-f]{40}|[0-9a-f]{64}", text) else None
-
-
-def _versions() -> dict[str, str]:
-    versions = {}
-    for name in PACKAGES:
-        try:
-            versions[name] = metadata.version(name)
-        except metadata.PackageNotFoundError:
-            continue  # a world that does not need it
-    return versions

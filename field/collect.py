@@ -17,7 +17,6 @@ import tomli_w
 
 from roamcast import mobility
 from roamcast.emulation import runner
-from roamcast.emulation.field.desk import DeskError
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
@@ -39,6 +38,7 @@ from roamcast.node.types import NodeId
 from roamcast.topologies import Scenario, ScenarioError
 from roamcast.topologies.scenario.keys import Tables
 from roamcast.topologies.scenario.schema.run import NAME, Run
+from roamcast.util.phrases import abbreviate
 from roamcast.util.stages import stage
 
 _HINT = "give files that roamcast node --records wrote"
@@ -199,7 +199,7 @@ def _align(
     excluded = {name: reason for log in node_logs for name, reason in log.excluded.items()}
     if not timing.observations:
         reason = next(iter(excluded.values()), "no node_started record")
-        raise CollectError(f"{lint.abbreviate(sources)}: nothing to analyse: {reason}; {_HINT}")
+        raise CollectError(f"{abbreviate(sources)}: nothing to analyse: {reason}; {_HINT}")
     try:
         with stage("align the clocks"):
             aligned = alignment.align(timing.observations, walk)
@@ -209,8 +209,8 @@ def _align(
         desk_run = desk.evaluate(timing.schedules, clocks, timing.observations)
     except alignment.NoSuchWalk as error:
         raise CollectError(f"--walk {walk}: no such walk; choose from {lint.format_walks(error.walks)}") from None
-    except DeskError as error:
-        raise CollectError(f"{lint.abbreviate(sources)}: {error}") from None
+    except desk.DeskError as error:
+        raise CollectError(f"{abbreviate(sources)}: {error}") from None
     aligned = aligned._replace(excluded=dict(sorted((aligned.excluded | excluded).items())))
     return aligned, clocks, desk_run
 

@@ -16,6 +16,7 @@ from roamcast.node.host.recording.logs import rotated_files
 from roamcast.node.schema.config import PLUGIN_KEYS, as_text, keys
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, RECORD_SYNC_INTERVAL
 from roamcast.node.types import NodeId
+from roamcast.util.phrases import abbreviate
 
 MAX_LISTED = 6  # items in one warning
 
@@ -168,9 +169,3 @@ def format_nodes(nodes: Iterable[NodeId]) -> str:
     """Return a phrase such as "node 3" or "nodes 1, 2"."""
     ordered = sorted(nodes)
     return f"{'node' if len(ordered) == 1 else 'nodes'} {abbreviate(ordered)}"
-
-
-def abbreviate(items: Sequence[object]) -> str:
-    """Join the first few items with commas, and count the rest."""
-    rest = len(items) - MAX_LISTED
-    return ", ".join(map(str, items[:MAX_LISTED])) + (f" and {rest} more" if rest > 0 else "")

@@ -12,10 +12,10 @@ import numpy as np
 
 from roamcast import mobility
 from roamcast.field.history import History, by_node
-from roamcast.field.lint import abbreviate
 from roamcast.mobility import Movement, TraceError, Trajectory
 from roamcast.mobility.geo import Origin, origin_from, origin_of
 from roamcast.node.types import NodeId
+from roamcast.util.phrases import abbreviate
 
 _ABSENT = Trajectory(np.zeros(1), np.zeros((1, 2)), np.empty((0, 2)))
 

@@ -6,6 +6,7 @@ import numpy as np
 
 from roamcast.mobility.contacts import CONTACT, merge_contacts
 from roamcast.mobility.trajectory import shifted
+from roamcast.util.phrases import counted
 
 LINK_ROW = np.dtype([("time", "f8"), ("sender", "i8"), ("receiver", "i8"), ("ratio", "f8"), ("path_loss", "f8")])
 type LinkRow = tuple[float, int, int, float, float]
@@ -57,7 +58,7 @@ class LinkTable:
     def summary(self) -> str:
         """Return a phrase on the number of links, their values and their times."""
         count = len(np.unique(_link_keys(self.rows)))
-        parts = [f"{count:,} directed link{'s' * (count != 1)}"]
+        parts = [counted(count, "directed link")]
         for column, label, unit in (("ratio", "delivery ratio", ""), ("path_loss", "path loss", " dB")):
             values = self.rows[column][np.isfinite(self.rows[column])]
             only_ends_links = column == "ratio" and self.has_path_loss and not values.any()

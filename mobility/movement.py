@@ -14,6 +14,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.link_table import LinkTable
 from roamcast.mobility.segments import Segments, split_segments
 from roamcast.mobility.trajectory import Trajectory, present_at, shifted
+from roamcast.util.phrases import counted
 
 _PROBES = 4  # instants at which `Movement.met` looks before it computes contacts
 
@@ -113,13 +114,13 @@ class Movement:
 
     def summary(self, with_speed: bool = True) -> str:
         """Return one line on the hosts, duration, area and mean speed, followed by the cleaning and assumptions."""
-        facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.end, 3):.15g} s"]
+        facts = [counted(len(self), "host"), f"{round(self.end, 3):.15g} s"]
         if self.link_table is not None and self.link_table.complete:
             del facts[1]
         elif self.links is not None and self.is_graph:
-            facts[1] = f"{len(self.links):,} permanent link{'s' * (len(self.links) != 1)}"
+            facts[1] = counted(len(self.links), "permanent link")
         elif self.links is not None:
-            facts.append(f"{len(self.links):,} contact{'s' * (len(self.links) != 1)}")
+            facts.append(counted(len(self.links), "contact"))
         elif self.trajectories:
             paths = [trajectory.points[:, :2] for trajectory in self.trajectories]
             width, depth = np.ptp(np.concatenate(paths), axis=0)

@@ -27,10 +27,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    from roamcast.topologies.scenario.study import is_study
+
     problems = []
     for path in args.scenarios:
         try:
-            if studies.is_study(path):
+            if is_study(path):
                 _check_study(path, args)
             else:
                 _check(path, args)

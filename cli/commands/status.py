@@ -192,7 +192,4 @@ def _lag_row(lag: Mapping[str, Any]) -> tuple[object, ...]:
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[object]], if_empty: str) -> Iterator[str]:
     yield ""
-    cells = [list(map(str, row)) for row in (header, *rows)] if rows else [[if_empty]]
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    for row in cells:
-        yield "  ".join(map(str.ljust, row, widths)).rstrip()
+    yield from console.aligned([header, *rows]) if rows else [if_empty]

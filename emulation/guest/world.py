@@ -47,11 +47,6 @@ def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld
     return world
 
 
-def _interfaces(scenario: Scenario) -> dict[int, str]:
-    """Return the interface of this machine behind which each real device is, by host."""
-    return {host: name for host in range(len(scenario.names)) if (name := scenario.hosts.interface_of(host))}
-
-
 class GuestWorld:
     """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages.
 
@@ -85,7 +80,7 @@ class GuestWorld:
         if self._must_be_virtual:
             problems += [
                 f"host {host}'s real device behind {interface} cannot keep virtual time; leave out `virtual_time=True`"
-                for host, interface in _interfaces(scenario).items()
+                for host, interface in scenario.hosts.ports.items()
             ]
         else:
             problems += launcher.port_problems(scenario)
@@ -102,7 +97,7 @@ class GuestWorld:
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> GuestRun:
         cache.require_built()
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
-        notify(f"starting the guest, to run in {'real' if _interfaces(scenario) else 'virtual'} time ...")
+        notify(f"starting the guest, to run in {'real' if scenario.hosts.ports else 'virtual'} time ...")
         return GuestRun(scenario, movement, progress, notify, self._paced)
 
 
@@ -116,7 +111,7 @@ class GuestRun:
         self._movement = movement
         self._progress = progress
         self._notify = notify
-        self._interfaces = list(_interfaces(scenario).values())
+        self._interfaces = list(scenario.hosts.ports.values())
         self._paced = paced and not self._interfaces
         fidelity = {"real_time": True} if self._interfaces else virtual.annotate({})
         self._status = job.Status(0.0, {"workload": {}, "fidelity": fidelity})

@@ -36,20 +36,18 @@ class Unsupported(Exception):
     """This machine lacks a required feature; the message includes the fix."""
 
 
-def _call(name: str, *arguments: int) -> None:
-    if getattr(_libc, name)(*arguments) != 0:
+def _checked(result: int, subject: str) -> int:
+    """Return the result of a call of the C library. Raises OSError, which names `subject`, if it has failed."""
+    if result < 0:
         error = ctypes.get_errno()
-        raise OSError(error, os.strerror(error), name)
+        raise OSError(error, os.strerror(error), subject)
+    return result
 
 
 def mount(source: str, target: str, kind: str, flags: int = 0, options: str = "") -> None:
     """Mount a file system of type `kind`, as mount(2). Raises OSError."""
-    if (
-        _libc.mount(source.encode(), target.encode(), kind.encode(), ctypes.c_ulong(flags), options.encode() or None)
-        != 0
-    ):
-        error = ctypes.get_errno()
-        raise OSError(error, os.strerror(error), target)
+    names = source.encode(), target.encode(), kind.encode()
+    _checked(_libc.mount(*names, ctypes.c_ulong(flags), options.encode() or None), target)
 
 
 def make_mounts() -> None:
@@ -87,14 +85,14 @@ def make_network() -> None:
 
 def die_with_parent(parent: int) -> None:
     """Have the kernel kill this process when the thread that forked it ends; `parent` is its process."""
-    _call("prctl", PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
+    _checked(_libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0), "prctl")
     if os.getppid() not in (parent, 0):  # it ended before we asked; 0: it is in an outer pid namespace
         os._exit(1)
 
 
 def minimize_timer_slack() -> None:
     """Remove the default timer slack of 50 us."""
-    _call("prctl", PR_SET_TIMERSLACK, 1, 0, 0, 0)
+    _checked(_libc.prctl(PR_SET_TIMERSLACK, 1, 0, 0, 0), "prctl")
 
 
 def enter_namespaces() -> None:
@@ -224,11 +222,7 @@ def open_process(pid: int) -> int:
 
     Portable builds of Python, such as conda-forge's, lack `os.pidfd_open`.
     """
-    descriptor: int = _libc.syscall(SYS_PIDFD_OPEN, pid, 0)
-    if descriptor < 0:
-        error = ctypes.get_errno()
-        raise OSError(error, os.strerror(error), "pidfd_open")
-    return descriptor
+    return _checked(_libc.syscall(SYS_PIDFD_OPEN, pid, 0), "pidfd_open")
 
 
 def process_start(pid: int) -> int | None:

@@ -6,7 +6,7 @@ import time
 
 from roamcast.emulation.linux import kernel, link_monitor
 from roamcast.emulation.realtime import live, probe
-from roamcast.emulation.realtime.ipc import Channel, await_start
+from roamcast.emulation.realtime.ipc import Channel, await_start, redirect_output
 from roamcast.emulation.realtime.plan import Plan
 
 OWN_NAMESPACE = "/proc/self/ns/net"
@@ -25,10 +25,7 @@ def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: 
     os.nice(-kernel.NICE)  # yields to the run's own processes, even if they could not raise their priority
     os.setns(namespace, os.CLONE_NEWNET)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    log = os.open(plan.path / "programs" / f"{host}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
-    null = os.open(os.devnull, os.O_RDONLY)
-    for descriptor, target in ((null, 0), (log, 1), (log, 2)):
-        os.dup2(descriptor, target)
+    redirect_output(plan.path / "programs" / f"{host}.log")
     os.chdir(plan.cwd)
     variables = live.environment(plan.path, host, plan.interface(host).name, plan.interface(host).ip)
     time.sleep(max(await_start(channel) - time.monotonic(), 0.0))

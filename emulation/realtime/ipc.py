@@ -5,6 +5,7 @@ import os
 import select
 import socket
 from array import array
+from pathlib import Path
 from typing import Any, Protocol
 
 MAX_MESSAGE_BYTES = 1 << 18
@@ -72,6 +73,14 @@ def wait_readable(readable: int | HasFileno, timeout: float) -> bool:
     poll = select.poll()
     poll.register(readable, select.POLLIN)
     return bool(poll.poll(max(timeout, 0.0) * 1000.0))
+
+
+def redirect_output(path: Path) -> None:
+    """Append this process's standard output and error to a file, and give it no input."""
+    log = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+    null = os.open(os.devnull, os.O_RDONLY)
+    for descriptor, target in ((null, 0), (log, 1), (log, 2)):
+        os.dup2(descriptor, target)
 
 
 def release_all_but(kept: set[int]) -> None:

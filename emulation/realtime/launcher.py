@@ -16,7 +16,7 @@ from roamcast.emulation.linux import kernel, netlink, port
 from roamcast.emulation.middleware import registry
 from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.capacity import Forecast, forecast
-from roamcast.emulation.realtime.ipc import Channel, release_all_but
+from roamcast.emulation.realtime.ipc import Channel, redirect_output, release_all_but
 from roamcast.emulation.realtime.plan import Backend, Plan, RealDevices
 from roamcast.emulation.realtime.processes import Failed, Refused
 from roamcast.emulation.realtime.supervisor import Supervisor
@@ -74,12 +74,11 @@ def scenario_problems(scenario: Scenario) -> list[str]:
 def port_problems(scenario: Scenario) -> list[str]:
     """Return a message for each real device whose interface cannot be opened."""
     problems = []
-    for host in range(len(scenario.names)):
-        if (interface := scenario.hosts.interface_of(host)) is not None:
-            try:
-                os.close(port.open_port(interface))
-            except kernel.Unsupported as error:
-                problems.append(f"host {host}: {error}")
+    for host, interface in scenario.hosts.ports.items():
+        try:
+            os.close(port.open_port(interface))
+        except kernel.Unsupported as error:
+            problems.append(f"host {host}: {error}")
     return problems
 
 
@@ -304,10 +303,7 @@ def _supervise(plan: Plan, channel: Channel) -> None:
     """Run the supervisor in this process, and exit."""
     try:
         os.chdir(plan.path)
-        log = os.open("hosts.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
-        null = os.open(os.devnull, os.O_RDONLY)
-        for descriptor, target in ((null, 0), (log, 1), (log, 2)):
-            os.dup2(descriptor, target)
+        redirect_output(Path("hosts.log"))
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
         channels = [channel, *plan.devices.channels.values()]
         release_all_but({plan.poll.fileno(), *(kept.fileno() for kept in channels)})

@@ -171,8 +171,7 @@ class Plan:
     @property
     def ports(self) -> dict[int, str]:
         """The local interface of each host that is a real device."""
-        hosts = self.scenario.hosts
-        return {host: name for host in range(self.hosts) if (name := hosts.interface_of(host)) is not None}
+        return self.scenario.hosts.ports
 
     @property
     def self_check(self) -> bool:
@@ -182,7 +181,3 @@ class Plan:
     def interface(self, host: int) -> Interface:
         planned = Interface(addresses.INTERFACE, addresses.mac(host).hex(), str(addresses.ipv4(host)))
         return self.interfaces.get(host, planned)
-
-    def late(self) -> set[int]:
-        """Return the hosts that are down at the start."""
-        return self.churn.late

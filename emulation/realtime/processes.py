@@ -204,7 +204,7 @@ class Hosts:
 
     def prepare(self) -> None:
         """Fork all processes of the hosts that are up at the start, and wait until they are ready. Raises Failed."""
-        late = self._plan.late()
+        late = self._plan.churn.late
         for process in self.workers:
             self._start_worker(process, [number for number in process.hosts if number not in late])
         for host in self.all:

@@ -107,7 +107,7 @@ class Supervisor:
         propagation = propagation_of(
             plan.scenario.radio, plan.movement, plan.scenario.run.seed, plan.scenario.radio_overrides
         )
-        off = plan.late() | plan.ports.keys()  # real devices cannot be probed
+        off = plan.churn.late | plan.ports.keys()  # real devices cannot be probed
         expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.backend.edge)
         if plan.backend.wmediumd:
             expected = expected.clip(max=expected.T)

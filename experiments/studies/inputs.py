@@ -10,6 +10,7 @@ from typing import Any
 from roamcast.mobility.io.detect import files_of
 from roamcast.topologies.scenario.file_names import path_values
 from roamcast.topologies.scenario.keys import Tables
+from roamcast.util.checksums import stamp
 
 
 class Inputs:
@@ -21,7 +22,7 @@ class Inputs:
             for table, key in _places(scenario):
                 names.update(files_in(table[key]))
         paths = [path for name in sorted(names) for path in files_of(Path(name))]
-        self._stamps = {path: _stamp(path) for path in paths}
+        self._stamps = {path: stamp(path) for path in paths}
 
     def files(self) -> list[Path]:
         """Return the files, including the side files of a trace and the content of a folder."""
@@ -29,7 +30,7 @@ class Inputs:
 
     def changed(self) -> Path | None:
         """Return the first file that was modified since this object was created, or None."""
-        return next((path for path, stamp in self._stamps.items() if _stamp(path) != stamp), None)
+        return next((path for path, before in self._stamps.items() if stamp(path) != before), None)
 
 
 def files_in(value: object) -> Iterator[str]:
@@ -86,10 +87,3 @@ def _places(scenario: Tables) -> Iterator[tuple[Tables, str]]:
         yield table, key
     if "parameters" in scenario["mobility"]:  # of a plug-in's model
         yield scenario["mobility"], "parameters"
-
-
-def _stamp(path: Path) -> tuple[int, int] | None:
-    try:
-        return (status := path.stat()).st_mtime_ns, status.st_size
-    except OSError:
-        return None

@@ -7,8 +7,8 @@ from typing import Annotated, Any
 from pydantic import Field, ValidationError
 
 from roamcast.emulation import runner
-from roamcast.emulation.field import desk
 from roamcast.emulation.workload.validation import WorkloadError
+from roamcast.field import desk
 from roamcast.field.fleet.wheelhouse import FOLDER
 from roamcast.field.logs import MAX_NODE_ID
 from roamcast.node.client.mqtt.topics import is_pattern

@@ -35,7 +35,6 @@ class Monitor:
         self._on_loss = on_loss
         self._closed = threading.Event()
         self.samples = [self._sample()]
-        self.is_lost = False
         threading.Thread(target=self._poll, daemon=True).start()
 
     def close(self) -> None:
@@ -50,7 +49,6 @@ class Monitor:
             while not self._closed.wait(INTERVAL):
                 self.samples.append(self._sample())
         except FleetError:
-            self.is_lost = True
             if not self._closed.is_set():
                 self._on_loss()
 

@@ -9,11 +9,11 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.map import read_trajectories
 from roamcast.cli.main import main
-from roamcast.emulation.field.desk import DeskError
-from roamcast.emulation.field.desk import schedules as schedules_of
 from roamcast.field import desk
 from roamcast.field.clocks.alignment import DATAGRAMS, Clock, Observations
 from roamcast.field.collect import collect
+from roamcast.field.desk import DeskError
+from roamcast.field.desk import schedules as schedules_of
 from roamcast.node.host import DaemonError, schedule
 from tests.support.inputs import walks
 from tests.support.inputs.field_logs import node_records, record, with_records, write, written

@@ -9,8 +9,8 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.emulation.field import desk
 from roamcast.emulation.workload.plan import all_events
+from roamcast.field import desk
 from roamcast.field.clocks import alignment
 from roamcast.field.collect import collect
 from roamcast.node.client import Client

@@ -355,9 +355,7 @@ def _seed_address(naming: Naming, seed: int | str) -> str:
     """Return the address of a seed that is given as a host or as an address. Raises HostError."""
     if isinstance(seed, str) and re.fullmatch(r"[0-9]+\.[0-9.:]+", seed):
         return seed
-    if not 0 <= (host := naming.host(seed)) < naming.count:
-        raise HostError(f"{host}, which is not a host", f"expected an id from 0 to {naming.count - 1}")
-    return str(seeds.FIRST_HOST + host)
+    return str(seeds.FIRST_HOST + naming.existing(seed))
 
 
 def naming_of(hosts: Tables) -> Naming:

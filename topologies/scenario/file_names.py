@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from roamcast.topologies.scenario.errors import ScenarioError, format_problem, show
 from roamcast.topologies.scenario.keys import PATH_KEYS, Tables, join_key, split_key
+from roamcast.util.phrases import abbreviate
 
 SEED = "seed"
 # This value of churn.trace means that no host goes down.
@@ -48,10 +49,12 @@ class MissingFileError(FamilyError):
         self.names = names
         wildcard = _PLACEHOLDER.sub("*", glob.escape(pattern)).rstrip("*") + "*"
         if existing := sorted(glob.glob(wildcard, root_dir=folder), key=lambda name: (len(name), name)):
-            hint = f"add the missing files, or change the name, the seeds or the grid; there are {_list(existing)}"
+            others = abbreviate(existing, MAX_LISTED)
+            hint = f"add the missing files, or change the name, the seeds or the grid; there are {others}"
         else:
             hint = "no file has such a name; the path is relative to the file that gives it"
-        super().__init__([format_problem(path, key, f"{show(pattern)}, but no file {_list(names)}", hint)])
+        found = f"{show(pattern)}, but no file {abbreviate(names, MAX_LISTED)}"
+        super().__init__([format_problem(path, key, found, hint)])
 
 
 def placeholders(name: str) -> list[str]:
@@ -111,8 +114,3 @@ def _fill_or_refuse(path: Path, key: str, pattern: str, values: Mapping[str, Any
     except (TypeError, ValueError) as error:
         hint = "give a format such as {seed:03} or {speed:.1f}"
         raise ScenarioError.at(path, key, f"{show(pattern)}, whose format does not fit ({error})", hint) from None
-
-
-def _list(names: Sequence[str]) -> str:
-    more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
-    return ", ".join(names[:MAX_LISTED]) + more

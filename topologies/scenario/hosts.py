@@ -12,18 +12,14 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 from roamcast.topologies.scenario.errors import InputError, show
+from roamcast.util.phrases import abbreviate
 
 MAX_LISTED = 8  # names in one line
 _NUMBER = re.compile(r"(?<![0-9])[0-9]{1,9}(?![0-9])")
 
 
-class HostError(ValueError):
-    """A reference is unknown or ambiguous. `found` and `hint` are the parts of the error message."""
-
-    def __init__(self, found: str, hint: str) -> None:
-        super().__init__(f"{found}; {hint}")
-        self.found = found
-        self.hint = hint
+class HostError(InputError):
+    """A reference is unknown or ambiguous."""
 
 
 class Naming:
@@ -46,6 +42,12 @@ class Naming:
         if self.has_numeric_names and self.numbers is None and (str(value) in self._ids or 0 <= value < self.count):
             raise HostError(f"{value}, which could be an id or a name: {self.example()}", self._ambiguity_hint(value))
         return value if self.numbers == "ids" else self._require_unambiguous(value, ', or hosts.numbers = "ids"')
+
+    def existing(self, value: int | str) -> int:
+        """Return the id for a name or number, which must be that of a host. Raises HostError."""
+        if not 0 <= (host := self.host(value)) < self.count:
+            raise HostError(f"{show(value)}, which is not a host", f"expected an id from 0 to {self.count - 1}")
+        return host
 
     def host_in_line(self, text: str, line: int) -> int:
         """Return the id of an existing host that a line of a data file names. Raises InputError."""
@@ -115,12 +117,8 @@ class Naming:
         if self.names is None:
             raise HostError(f"{show(text)}, which is not a host", "give an id, the hosts have no names")
         near = difflib.get_close_matches(text, self.names[:1000], 1, 0.55) if len(text) <= 64 else []
-        shown = ", ".join(self.names[:MAX_LISTED]) + (
-            f" and {self.count - MAX_LISTED} more" if self.count > MAX_LISTED else ""
-        )
-        raise HostError(
-            f"{show(text)}, which is not a host", f'did you mean "{near[0]}"?' if near else f"known: {shown}"
-        )
+        hint = f'did you mean "{near[0]}"?' if near else f"known: {abbreviate(self.names, MAX_LISTED)}"
+        raise HostError(f"{show(text)}, which is not a host", hint)
 
     def _ambiguity_hint(self, value: int) -> str:
         """Return the ways to disambiguate a number."""

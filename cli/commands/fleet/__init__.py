@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_verbosity
 from roamcast.cli.commands.fleet import collect
-from roamcast.cli.console import hint, info, print_error, warn
+from roamcast.cli.console import aligned, hint, info, print_error, warn
 from roamcast.cli.errors import FAILED, UserError
+from roamcast.util.phrases import counted
 
 if TYPE_CHECKING:
     from roamcast.field.fleet.config import Device, Fleet
@@ -169,10 +170,8 @@ def _status(args: Arguments, session: Session) -> None:
             print(json.dumps({"id": item.device.id, **item._asdict(), "device": item.device.host}))
         return
     header = "id device state time neighbors parent published delivered position free via age".split()
-    rows = [header, *([str(_cells(item, session.fleet).get(name, "-")) for name in header] for item in statuses)]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        print("  ".join(map(str.ljust, row, widths)).rstrip())
+    rows = [[_cells(item, session.fleet).get(name, "-") for name in header] for item in statuses]
+    print(*aligned([header, *rows]), sep="\n")
 
 
 def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
@@ -180,7 +179,7 @@ def _cells(status: DeviceStatus, fleet: Fleet) -> dict[str, object]:
     state = "error" if status.error else "stopped" if not status.node else "finished" if is_over else "running"
     cells: dict[str, object] = {"id": status.device.id, "device": status.device.host, "state": state}
     if status.age is not None:
-        via = "ssh" if status.hops is None else f"{status.hops} hop{'s' * (status.hops > 1)}"
+        via = "ssh" if status.hops is None else counted(status.hops, "hop")
         cells |= {"via": via, "age": f"{status.age:.0f} s"}
     if status.free is not None:
         cells["free"] = f"{status.free / 1e6:,.0f} MB"

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from roamcast.cli.commands import analyse
 from roamcast.cli.console import hint, info
 from roamcast.cli.errors import INVALID, UserError
+from roamcast.util.phrases import counted
 
 if TYPE_CHECKING:
     from roamcast.field.collect import CollectResult
@@ -176,10 +177,8 @@ def _report(args: Arguments, result: CollectResult) -> int:
 
 def _print_summary(result: CollectResult) -> None:
     """Print the nodes and clocks of a collected run, and its warnings."""
-    print(
-        f"{result.path}: {len(result.nodes)} node{'' if len(result.nodes) == 1 else 's'} "
-        f"({', '.join(map(str, result.nodes))}), {result.duration:.1f} s; {result.period}"
-    )
+    nodes = f"{counted(len(result.nodes), 'node')} ({', '.join(map(str, result.nodes))})"
+    print(f"{result.path}: {nodes}, {result.duration:.1f} s; {result.period}")
     for (node, epoch), clock in sorted(result.clocks.items()):
         print(f"  node {node}, epoch {epoch}: its clock {_METHODS[clock.method].format(error=1000 * clock.error)}")
     for warning in [*result.early_ends, *result.notes]:

@@ -84,7 +84,7 @@ class RadioModel:
             self._track_lateness(context.record, plan.positions),
             end=plan.scenario.run.duration,
             overrides=plan.scenario.radio_overrides,
-            off=plan.late(),
+            off=plan.churn.late,
             overhead=devices.overhead,
             capture=self._captures,
             done=devices.done,
@@ -114,7 +114,7 @@ class RadioModel:
             devices.deliver,
             lambda kind, **fields: None,
             overrides=plan.scenario.radio_overrides,
-            off=plan.late(),
+            off=plan.churn.late,
             overhead=devices.overhead,
             done=devices.done,
         )

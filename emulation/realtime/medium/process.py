@@ -47,7 +47,7 @@ class MediumProcess:
         self._plan = plan
         self._namespaces = namespaces
         self._channel = channel
-        self._up = set(range(plan.hosts)) - plan.late()  # hosts whose radios are on by the scenario
+        self._up = set(range(plan.hosts)) - plan.churn.late  # hosts whose radios are on by the scenario
         self._running = True
         self.scheduler = RealTimeScheduler()
         self.stations = Stations(plan.hosts, plan.ports, plan.devices.macs)
@@ -118,7 +118,7 @@ class MediumProcess:
 
     # ---- running ---------------------------------------------------------------------------------
     def _start(self) -> None:
-        late = self._plan.late()
+        late = self._plan.churn.late
         for host in range(self._plan.hosts):
             if host not in late:
                 self._record("host_up", host=host, epoch=1)

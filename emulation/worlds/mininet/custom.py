@@ -57,7 +57,7 @@ class ObservedNetwork:
 
     def __init__(self, plan: Plan, now: Callable[[], float], record: Callable[..., None]) -> None:
         assert plan.scenario.mininet is not None
-        self.neighborhood = Links(plan.scenario.names, now, record, plan.late())
+        self.neighborhood = Links(plan.scenario.names, now, record, plan.churn.late)
         self.receptions = 0
         self._plan = plan
         self._now = now

@@ -71,7 +71,7 @@ class Monitors:
         os.setns(home, os.CLONE_NEWNET)
         os.close(home)
         if not plan.scenario.mininet:  # a user's radios stay on
-            for host in plan.late():
+            for host in plan.churn.late:
                 self.switch(host, False)
 
     def _open(self, plan: Plan, host: int, monitor: str) -> None:

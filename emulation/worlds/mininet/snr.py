@@ -92,7 +92,7 @@ class LinkSnrs:
             scenario.radio.loss,
             record,
             scenario.run.duration,
-            plan.late(),
+            plan.churn.late,
             reciprocal=True,
         )
         self._pairs = np.transpose(np.triu_indices(len(plan.movement), 1))

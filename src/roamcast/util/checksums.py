@@ -1,9 +1,18 @@
-"""CRC-32 fingerprints that detect accidental changes to files."""
+"""Time stamps and CRC-32 fingerprints that detect changes to files."""
 
 import zlib
 from pathlib import Path
 
 CHUNK = 1 << 20  # bytes that are read at once
+
+
+def stamp(path: Path | str) -> tuple[int, int] | None:
+    """Return a file's modification time (ns) and size, as a cache key, or None if there is no such file."""
+    try:
+        status = Path(path).stat()
+    except OSError, ValueError:
+        return None
+    return status.st_mtime_ns, status.st_size
 
 
 def fingerprint(path: Path) -> str | None:

@@ -10,6 +10,7 @@ from roamcast import __version__
 from roamcast.analysis import AnalysisError
 from roamcast.experiments.studies import study
 from roamcast.experiments.studies.stored_runs import RunResult
+from roamcast.topologies.scenario.keys import PATH_KEYS
 from tests.analysis.support.summaries import marker
 from tests.support.inputs.study import BASE, STUDY, write_study
 
@@ -44,9 +45,7 @@ def test_one_run_with_the_metric_gives_no_interval(tmp_path):
     assert run_seeds(tmp_path, 0.1, lambda seed: 0.5 if seed in (1, 5) else math.nan) == [3, 6]
 
 
-@pytest.mark.parametrize(
-    "key", ["mobility.trace", "workload.log", "churn.trace", "radio.links", "radio.obstacles.file", "mininet.topology"]
-)
+@pytest.mark.parametrize("key", [*(key for key in PATH_KEYS if key != "workload.flows"), "groups.cars.mobility.trace"])
 def test_each_input_file_counts_by_its_content_and_not_by_its_name(tmp_path, key):
     def run_key(name, content):
         (tmp_path / name).write_text(content)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from roamcast.emulation.field import desk
+from roamcast.field import desk
 from roamcast.field.fleet import start_plan
 from roamcast.field.fleet.device import agent
 from roamcast.field.fleet.management.command import Run

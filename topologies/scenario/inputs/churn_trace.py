@@ -15,6 +15,7 @@ from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import clock
 from roamcast.topologies.scenario.schema.churn import Churn
 from roamcast.topologies.scenario.schema.faults import HostFault
+from roamcast.util.checksums import stamp
 
 
 class Replay(NamedTuple):
@@ -54,11 +55,7 @@ def read(churn: Churn, naming: Naming, hosts: Sequence[int], axis: clock.Axis) -
     """Read churn.trace for those `hosts` that it covers. Raises TraceError or InputError."""
     assert churn.trace is not None
     path = Path(churn.trace)
-    try:
-        stamp = path.stat().st_mtime_ns
-    except OSError, ValueError:  # the reader reports it
-        stamp = 0
-    trace = _read_cached(path, churn.for_table(), stamp)
+    trace = _read_cached(path, churn.for_table(), stamp(path))
     extent = clock.Extent(trace.first, trace.last, trace.is_dated, trace.is_clock)
     start, guesses = clock.place(extent, axis, "churn.start", churn.start or None)
     if churn.assign == "order":
@@ -81,5 +78,5 @@ def _host(path: Path, line: int, name: str, naming: Naming) -> int:
 
 
 @lru_cache(maxsize=4)
-def _read_cached(path: Path, options: Options, stamp: int) -> Availability:
+def _read_cached(path: Path, options: Options, file_stamp: object) -> Availability:
     return availability.read(path, options)

@@ -3,7 +3,6 @@
 import math
 from contextlib import suppress
 from functools import lru_cache
-from pathlib import Path
 
 from roamcast import mobility
 from roamcast.mobility import LinkTable, Movement, TraceError
@@ -11,21 +10,18 @@ from roamcast.mobility.io.tables.times import DAY, MIN_UNIX_TIME
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import clock
 from roamcast.topologies.scenario.schema.radio import LinksOptions, RadioLink
+from roamcast.util.checksums import stamp
 
 _OTHER_FORMATS = ("eel", "graph")  # any other file is read as CSV
 
 
 def read(file: str, options: LinksOptions | None = None) -> Movement:
     """Return the hosts and the link table of a file, cached until it changes. Raises TraceError."""
-    stamp = None
-    with suppress(OSError, ValueError):  # the reader reports it
-        status = Path(file).stat()
-        stamp = status.st_mtime_ns, status.st_size
-    return _read_cached(file, options or LinksOptions(), stamp)
+    return _read_cached(file, options or LinksOptions(), stamp(file))
 
 
 @lru_cache(maxsize=4)
-def _read_cached(file: str, options: LinksOptions, stamp: object) -> Movement:
+def _read_cached(file: str, options: LinksOptions, file_stamp: object) -> Movement:
     detected = None
     with suppress(TraceError):
         detected = mobility.format_of(file)
@@ -63,11 +59,9 @@ def of_file(file: str, naming: Naming, options: LinksOptions | None = None) -> L
         if name not in table.lines:
             continue  # it has only positions
         try:
-            ids[host] = naming.host(name)
-            if ids[host] >= naming.count:
-                raise HostError(f'"{name}", which is not a host', f"expected an id from 0 to {naming.count - 1}")
+            ids[host] = naming.existing(name)
         except HostError as error:
-            raise TraceError(file, table.lines[name], f"found {error.found}; {error.hint}") from None
+            raise TraceError(file, table.lines[name], f"found {error}") from None
     return LinkTable(table.renumbered(ids).rows)
 
 

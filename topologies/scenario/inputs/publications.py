@@ -18,7 +18,6 @@ import os
 import re
 from array import array
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -40,6 +39,7 @@ from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import clock, ns2_traffic, one_messages
 from roamcast.topologies.scenario.schema.base import NotNegative, Section
 from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD, LogOptions
+from roamcast.util.checksums import stamp
 
 MAX_ROWS = 2_000_000
 TYPES = ("text", "number", "truth")
@@ -96,13 +96,9 @@ def read(
 
     filter_words: the words in the scenario's filters. An attribute takes their letter case.
     """
-    stamp = None
-    with suppress(OSError, ValueError):  # the reader reports it
-        status = path.stat()
-        stamp = status.st_mtime_ns, status.st_size
     hosts = None if naming.names is None else tuple(naming.names), naming.count, naming.numbers
     try:
-        return _read(path, hosts, options or LogOptions(), axis, filter_words, stamp)
+        return _read(path, hosts, options or LogOptions(), axis, filter_words, stamp(path))
     except TraceError as error:
         raise InputError.of_file(error, "workload.log_options") from None
 
@@ -123,7 +119,7 @@ def _read(
     options: LogOptions,
     axis: clock.Axis,
     filter_words: frozenset[str],
-    stamp: object,
+    file_stamp: object,
 ) -> Log:
     naming = Naming(*hosts)
     format = format_of(path)

@@ -12,6 +12,7 @@ from roamcast import mobility
 from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.topologies.scenario.inputs import clock
 from roamcast.topologies.scenario.schema.mobility import Trace, reader_options
+from roamcast.util.checksums import stamp
 
 
 def axis_of(main: Trace | None, groups: Sequence[Trace], duration: float) -> clock.Axis:
@@ -58,11 +59,11 @@ def read_trace(table: Mapping[str, Any]) -> mobility.Movement:
 def _file_stamps(trace: str) -> tuple[object, ...] | None:
     """Return the modification time and size of each file of a trace, as a cache key."""
     try:
-        return tuple((path, path.stat().st_mtime_ns, path.stat().st_size) for path in mobility.files_of(Path(trace)))
+        return tuple((path, stamp(path)) for path in mobility.files_of(Path(trace)))
     except OSError, ValueError, mobility.TraceError:  # the reader reports it
         return None
 
 
 @lru_cache(maxsize=16)
-def _read_cached(trace: str, format: str, options: tuple[tuple[str, object], ...], stamp: object) -> mobility.Movement:
+def _read_cached(trace: str, format: str, options: tuple[tuple[str, object], ...], stamps: object) -> mobility.Movement:
     return mobility.read(trace, format, **dict(options))

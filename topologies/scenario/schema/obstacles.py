@@ -14,6 +14,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.options import Degrees
 from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.schema.base import AsTuple, Section
+from roamcast.util.checksums import stamp
 
 if TYPE_CHECKING:
     from roamcast.mobility.obstacles.site import Site
@@ -50,11 +51,9 @@ class Obstacles(Section):
     def site(self, origin: Origin | None) -> Site:
         """Return the footprints in m, for a movement with this origin. Raises mobility.TraceError."""
         origin = Origin(*self.origin) if self.origin else origin
-        try:
-            status = Path(self.file).stat()
-        except OSError, ValueError:
-            raise TraceError(self.file, None, "no such file; give its path relative to the scenario") from None
-        return _read(self, origin, (status.st_mtime_ns, status.st_size))
+        if (file_stamp := stamp(self.file)) is None:
+            raise TraceError(self.file, None, "no such file; give its path relative to the scenario")
+        return _read(self, origin, file_stamp)
 
     def problem(self, movement: Movement) -> str | None:
         """Return why these obstacles do not fit the movement, as "found ...; hint". Raises mobility.TraceError."""
@@ -101,7 +100,7 @@ def _points(movement: Movement) -> np.ndarray:
 
 
 @lru_cache(maxsize=2)
-def _read(table: Obstacles, origin: Origin | None, stamp: object) -> Site:
+def _read(table: Obstacles, origin: Origin | None, file_stamp: object) -> Site:
     from roamcast.mobility.obstacles import site  # most scenarios do not need shapely
 
     kinds = [(kind.tag, (kind.wall_loss, kind.depth_loss)) for kind in table.kinds]

@@ -60,8 +60,7 @@ def _check_outage(key: str, outage: Outage, scenario: Scenario) -> Iterator[Find
         yield f"{key}.root", "false, so the fault names no host", "give true, a share or a group"
     if outage.group is not None:
         yield from check_group_name(f"{key}.group", outage.group, scenario)
-    has_devices = any(scenario.hosts.interface_of(host) is not None for host in range(len(scenario.names)))
-    if outage.root and has_devices and scenario.run.world != "sim":
+    if outage.root and scenario.hosts.ports and scenario.run.world != "sim":
         yield f"{key}.root", "a real device, which cannot tell in time whether it is the root", "give a host"
 
 

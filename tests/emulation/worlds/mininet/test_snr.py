@@ -48,7 +48,8 @@ def test_broadcasts_arrive_as_in_the_weaker_direction_of_the_simulated_link(name
     def record(kind, **link):
         recorded[link["from"], link["to"]] = kind != "radio_down"
 
-    links = snr.LinkSnrs(clock, SimpleNamespace(scenario=scenario, movement=movement, late=set), record)
+    plan = SimpleNamespace(scenario=scenario, movement=movement, churn=SimpleNamespace(late=set()))
+    links = snr.LinkSnrs(clock, plan, record)
     medium = Medium(clock, movement, radio, 1, print, lambda *_, **__: None, overrides=scenario.radio_overrides)
     column = 1 + (*DSSS, *OFDM).index(radio.base_rate)
     errors = {row[0]: row[column] for row in np.loadtxt(snr.error_table(radio, movement.link_table).splitlines())}
