@@ -96,7 +96,9 @@ class Advice(SweepResults):
             sorted((setting.comparison for setting in block if setting.comparison), key=self._gain, reverse=True)
             for block in comparison_table.blocks(report.comparisons)
         ]
-        self.ranking: ComparisonReport = replace(report, comparisons=[one for block in self._blocks for one in block])
+        ranked = [one for block in self._blocks for one in block]
+        conclusions = [f"Ranked by {BY_KEY[self.metric].name}.", *map(one_line, map(self._conclusion, self._blocks))]
+        self.ranking: ComparisonReport = replace(report, comparisons=ranked, conclusions=conclusions)
 
     def __repr__(self) -> str:
         return self.brief()
@@ -111,8 +113,7 @@ class Advice(SweepResults):
         if self._tried:
             sections.append("\n".join(["Variants:", *map(_describe, self._tried)]))
         sections.append(self.ranking.brief())
-        conclusions = [one_line(self._conclusion(block)) for block in self._blocks]
-        sections.append("\n".join([f"Ranked by {BY_KEY[self.metric].name}.", *conclusions]))
+        sections.append("\n".join(self.ranking.conclusions))
         return "\n\n".join(sections)
 
     def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:

@@ -70,6 +70,7 @@ def test_the_report_has_the_ranking(results):
     ranked = [one.right.label for one in results.ranking.comparisons]
     assert ranked != [label for label in results.settings() if label in ranked]
     assert ranked == sorted(ranked, key=table.index)
+    assert "Of the avoidable losses, the largest part is detection" in page.removesuffix(table)
 
 
 def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, folder):
