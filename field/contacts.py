@@ -19,7 +19,6 @@ from roamcast.field.history import History, Interval, by_node, union
 from roamcast.field.logs import MAX_NODE_ID, Record
 from roamcast.mobility.link_table import LinkRow, LinkTable
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.contacts import beacon_interval
 from roamcast.node.schema.record_values import MAX_UNSYNCED_TIME
 from roamcast.node.types import NodeId
 
@@ -48,6 +47,11 @@ class Contacts(NamedTuple):
             records += [{"t": t, "node": -1} | change for change in changes]
             changes.clear()
         return records
+
+
+def beacon_interval(config: NodeConfig) -> float:
+    """Return the ordinary time between a node's beacons, in seconds of the host's clock."""
+    return config.hello_interval * config.time_scale
 
 
 def attached_clients(histories: Sequence[History]) -> set[NodeId]:

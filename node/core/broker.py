@@ -312,9 +312,15 @@ class BaseBroker(Node):
 
     def _is_idle(self) -> bool:
         """Return whether no protocol needs to learn quickly of new and broken links."""
-        if self.routing.tracks_links() or self.sessions.by_device:
+        if self.sessions.by_device or (self.routing.tracks_links() and not self._is_steady_leaf()):
             return False
         return not any(layer.tracks_links() for layer in self.endpoint.layers.with_hook("tracks_links"))
+
+    def _is_steady_leaf(self) -> bool:
+        """Return whether nobody waits for this node's beacons: only children replace a link, and newcomers speak up."""
+        if not self.neighbors.is_steady() or self.routing.mode() != "tree":
+            return False
+        return self.tree_neighbors() == [self.tree.status().parent]
 
     def _uses_contacts(self) -> bool:
         return any(layer.uses_contacts() for layer in self.endpoint.layers.with_hook("uses_contacts"))

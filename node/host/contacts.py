@@ -14,14 +14,9 @@ from roamcast.node.environment import Environment, Timer
 from roamcast.node.host.network.udp import CLIENT_SAMPLE, SAMPLE, Receiver, peek_header
 from roamcast.node.types import NodeId
 
-MAX_SILENCE = 4.5  # beacon intervals; a contact survives three lost beacons
+MAX_SILENCE = 4.5  # of the peer's beacon intervals; a contact survives three lost beacons
 BEACONS_PER_RECORD = 20  # sent by a peer, which takes 10 s by default
 FIRST_RECORD_BEACONS = 5  # fewer for a contact's first record, because a walk can end at any time
-
-
-def beacon_interval(config: NodeConfig) -> float:
-    """Return the time between a node's beacons, in seconds of the host's clock."""
-    return config.hello_interval * config.time_scale
 
 
 class BeaconTable(Protocol):
@@ -71,7 +66,6 @@ class ContactRecorder:
         self._receiver = receiver
         self._neighbors = neighbors
         self._env = env
-        self._timeout = MAX_SILENCE * beacon_interval(config)
         self._time_scale = config.time_scale
         self._contacts: dict[NodeId, _Contact] = {}
         self.is_established = receiver.is_established
@@ -82,20 +76,24 @@ class ContactRecorder:
         earlier = self._neighbors.beacon_sequence(sender) if contact is None else None
         if not self._receiver.datagram_received(datagram, signal, source):
             return False
+        interval = self._beacon_interval(sender)
         if contact is None:
             if len(self._contacts) >= MAX_NEIGHBORS:
                 return True
-            expiry = self._env.call_later(self._timeout, partial(self._expire, sender))
+            expiry = self._env.call_later(MAX_SILENCE * interval, partial(self._expire, sender))
             contact = self._contacts[sender] = _Contact(self._env.now(), earlier, expiry)
             self._env.record("contact_up", peer=sender)
         sequence = self._neighbors.beacon_sequence(sender)
         if sequence is None and counter % CLIENT_SAMPLE == 0 and counter % SAMPLE:  # the transport records the others
             self._env.record("datagram_heard", peer=sender, epoch=epoch, counter=counter)
-        interval = self._neighbors.beacon_interval(sender) * self._time_scale
         contact.count(self._env.now(), epoch, sequence, interval)
         if contact.sent >= contact.record_after:
             self._record_beacons(sender, contact)
         return True
+
+    def _beacon_interval(self, sender: NodeId) -> float:
+        """Return the longest time between a node's beacons, in seconds of the host's clock."""
+        return self._neighbors.beacon_interval(sender) * self._time_scale
 
     def _record_beacons(self, sender: NodeId, contact: _Contact) -> None:
         self._env.record("beacons_heard", peer=sender, received=contact.received, sent=contact.sent)
@@ -105,8 +103,9 @@ class ContactRecorder:
     def _expire(self, sender: NodeId) -> None:
         contact = self._contacts[sender]
         silence = round(self._env.now() - contact.heard_at, 6)
-        if silence < self._timeout - 1e-6:
-            contact.expiry = self._env.call_later(self._timeout - silence, partial(self._expire, sender))
+        timeout = MAX_SILENCE * self._beacon_interval(sender)
+        if silence < timeout - 1e-6:
+            contact.expiry = self._env.call_later(timeout - silence, partial(self._expire, sender))
         else:
             self.end(sender)
 

@@ -23,7 +23,7 @@ from roamcast.node.core.roaming.broker_selection import BrokerSelector
 from roamcast.node.core.roaming.keepalive import Keepalive
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker
 from roamcast.node.core.roaming.selection_part import BrokerSelection, DeviceTransport
-from roamcast.node.core.roaming.solicitation import Solicitor
+from roamcast.node.core.roaming.solicitation import REPEAT_PAUSE, Solicitor
 from roamcast.node.core.roaming.uplink import Uplink
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.restart_filter import RestartFilter
@@ -338,6 +338,8 @@ class BaseDevice(Node):
                 self.selection.on_broker_check(attachment.broker.node)
                 self._keepalive.poll()
         self._attach_to_best()
+        if self.config.beacon_backoff and self._lacks_broker():
+            self._solicitor.repeat(REPEAT_PAUSE * self.config.hello_interval)
 
     def _on_beacon(self, sender: Peer, beacon: wire.Hello | wire.News | wire.Beat) -> None:
         """Count a beacon. Without a broker, ask its sender to answer, since the contact may be brief."""
@@ -349,9 +351,12 @@ class BaseDevice(Node):
             self._search()
 
     def _search(self) -> None:
-        """Ask for brokers, unless the device is suspended or has one to try."""
-        if self._attachment is None and not self._suspended and not self._selector.eligible():
+        if self._lacks_broker():
             self._solicitor.start()
+
+    def _lacks_broker(self) -> bool:
+        """Return whether the device wants a broker, and has none to try."""
+        return self._attachment is None and not self._suspended and not self._selector.eligible()
 
     def _on_overheard_solicit(self) -> None:
         self._solicitor.overheard()

@@ -3,8 +3,8 @@
 SOLICIT and AVAILABLE work like the router solicitation and advertisement of IPv6 (RFC 4861, sections 6.2.6 and 6.3.7).
 Both are broadcasts, so one exchange serves a whole crowd of devices:
 
-- A device asks a few times and then only listens. It skips a turn if another device has just asked, or a broker has
-  just answered.
+- A device asks a few times in quick succession. If it has no broker, it then asks at the pace of beacons, because
+  those of a broker may have backed off. It skips a turn if another device has just asked, or a broker has just answered.
 - A broker answers after a random delay, once for all who have asked meanwhile. It stays silent if several other brokers
   have answered first, as in Trickle (RFC 6206).
 """
@@ -23,6 +23,8 @@ PAUSES = (0.04, 0.08, 0.16, 0.32, 0.64)
 # In a new cell, the search begins with a shorter pause: with a key, the first SOLICIT only starts the handshakes.
 # It also lasts longer, because the carrier can come a second or two before the cell passes frames.
 PAUSES_IN_NEW_CELL = (0.01, *PAUSES, 1.28, 2.56, 5.12)
+# Without a broker, a device then asks at the first poll after this share of `hello_interval`, which is every second one.
+REPEAT_PAUSE = 0.75
 # A device does not ask within this many seconds after another device, whose answers it will hear too.
 HOLD_OFF = 0.05
 # The answers are spread over this many seconds per broker in the neighborhood, which is a few frames at 1 Mbit/s.
@@ -42,6 +44,7 @@ class Solicitor:
         self._env = endpoint.env
         self._timer: Timer | None = None
         self._pauses: tuple[float, ...] = PAUSES
+        self._turn_at = self._env.now()
         self._overheard_at = -math.inf
 
     def start(self) -> None:
@@ -55,6 +58,11 @@ class Solicitor:
         self.stop()
         self._pauses = PAUSES_IN_NEW_CELL
         self._solicit(0)
+
+    def repeat(self, pause: float) -> None:
+        """Ask once more, unless a search is under way, or the last turn was less than `pause` seconds ago."""
+        if self._timer is None and self._env.now() - self._turn_at >= pause and self._take_turn(pause):
+            self._endpoint.broadcast(wire.Solicit())
 
     def stop(self) -> None:
         if self._timer is not None:
@@ -71,11 +79,15 @@ class Solicitor:
             return
         pause = self._pauses[turn] * self._env.random.uniform(0.75, 1.25)
         self._timer = self._env.call_later(pause, lambda: self._solicit(turn + 1))
-        has_overheard = self._env.now() - self._overheard_at < max(HOLD_OFF, self._pauses[turn] / 2)
-        if has_overheard or self._has_answer():
-            return
-        if self._endpoint.limiter.allow("solicitations"):
+        hold_off = max(HOLD_OFF, self._pauses[turn] / 2)
+        if self._take_turn(hold_off) and self._endpoint.limiter.allow("solicitations"):
             self._endpoint.broadcast(wire.Solicit())
+
+    def _take_turn(self, hold_off: float) -> bool:
+        """Return whether a SOLICIT is needed now. That of another device serves for `hold_off` seconds."""
+        self._turn_at = self._env.now()
+        has_overheard = self._env.now() - self._overheard_at < hold_off
+        return not has_overheard and not self._has_answer()
 
 
 class SolicitationResponder(Component):

@@ -11,8 +11,8 @@ from tests.node.support.radio_world import RadioWorld
 class RecordedWorld(RadioWorld):
     """Host 0 records its contacts. It gets only every `period`-th datagram of host 1."""
 
-    def __init__(self, hosts, period=1, **config):
-        super().__init__(hosts, strategy="flood", force_beacons=True, **config)
+    def __init__(self, hosts, period=1, strategy="flood", **config):
+        super().__init__(hosts, strategy=strategy, force_beacons=True, **config)
         self.recorder = ContactRecorder(self.brokers[0], self.brokers[0].neighbors, self.envs[0], self.config)
         self.period = period
         self.arrivals = []  # times of host 1's datagrams
@@ -50,6 +50,18 @@ def test_losses_are_counted_by_peer(time_scale):
     world.link(1, 0, 2)
     world.run(15 * time_scale)
     assert (world.beacons(1), world.beacons(2)) == ([(3, 5), (10, 20)], [(5, 5), (20, 20)])
+
+
+def test_a_contact_survives_lost_beacons_that_have_backed_off():
+    world = RecordedWorld(2, strategy="mpl")
+    world.link(0, 1)
+    world.run(20)
+    world.period = 3
+    world.run(30)
+    assert world.of_kind("contact_down") == []
+    world.unlink(0, 1)
+    world.run(10)
+    assert [down["seconds"] for down in world.of_kind("contact_down")] == [pytest.approx(4.5)]
 
 
 def test_a_restart_within_a_contact_is_no_loss():

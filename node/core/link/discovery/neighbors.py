@@ -70,6 +70,9 @@ UNHEARD_BEACONS: Final = 8
 UNHEARD_TIME: Final = 16.0
 # A stall is urgent only on a link that needs at most this many probes. A new or lossy one gets the ordinary timeouts.
 MAX_URGENT_PROBES: Final = 3
+# A neighborhood is steady after this many times `hello_interval` without a change, by default 30 s. Among walkers, it
+# then seldom is.
+STEADY_TIME: Final = 60
 # A HELLO lists at most this many nodes, as its schema allows. Further ones take turns.
 MAX_HEARD = 64
 # A HELLO has at most this many digests, as its schema allows.
@@ -140,6 +143,7 @@ class Neighbors(Neighborhood):
         self._silence_due = math.inf
         self._departure_at = -math.inf  # s; when a neighbor last fell silent
         self._down_at = self._env.now()  # s; when a two-way neighbor was last lost, or else the start
+        self._changed_at = self._env.now()  # s; when a neighbor was last lost, or another host heard
         self._monitored: tuple[Neighbor, ...] = ()  # the two-way entries
         self._schedule = DriftFreeSchedule(self._env)
         self._early_beacons = 0  # still to be sent
@@ -181,12 +185,18 @@ class Neighbors(Neighborhood):
         if (self._backoff.silence or self._backoff.sparse) and self._is_newcomer(sender):
             self._wake(end_sparse_mode=self._attached(sender))
         entry = self._table.get(sender.node)
+        if entry is None or not entry.two_way:
+            self._changed_at = self._env.now()
         if entry is None or entry.peer != sender or (entry.source != source and not self._endpoint.keyed):
             return self._add_entry(entry, sender, counter, source)
         if counter > entry.counter and entry.claimant is None:  # no sign of a duplicate id
             entry.heard_at = self._env.now()
             return entry.accept_counter(counter)
         return self._binding.accept(entry, counter)
+
+    def is_steady(self) -> bool:
+        """Return whether this node has long heard the same two-way neighbors, and nobody else."""
+        return self._env.now() - self._changed_at > STEADY_TIME * self._interval
 
     def is_sparse(self) -> bool:
         """Return whether this node is in sparse mode (beacon_backoff.py), in which it seeks no tree."""
@@ -591,7 +601,7 @@ class Neighbors(Neighborhood):
         if not entry.two_way:
             return
         entry.two_way = False
-        self._down_at = self._env.now()
+        self._down_at = self._changed_at = self._env.now()
         entry.reset_beacons()
         self._monitored = tuple(other for other in self._monitored if other is not entry)
         del self.two_way[entry.peer.node]

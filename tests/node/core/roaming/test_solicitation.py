@@ -71,6 +71,19 @@ def test_a_device_attaches_at_once_after_a_scan(config, absence):
     assert broker_of(world) == 3
 
 
+@pytest.mark.parametrize("phase", [0.0, 0.25, 0.5, 0.75])
+def test_a_device_uses_a_brief_contact_with_a_broker_whose_beacons_have_backed_off(phase):
+    world = world_with_device(delay=0.001)
+    for _ in range(2):
+        world.hear(DEVICE, [])
+        world.run(50.0 + phase)
+        brokers = {host: world.sim.brokers[host] for host in world.brokers}
+        leaves = [host for host, broker in brokers.items() if broker.tree_neighbors() == [broker.tree.parent]]
+        world.hear(DEVICE, leaves[:1])
+        world.run(0.55)
+        assert broker_of(world) == leaves[0]
+
+
 def test_a_device_stays_if_its_broker_answers_in_the_new_cell():
     world = world_with_device(delay=0.001)
     before = sent_by(world, DEVICE, "SOLICIT")
@@ -117,11 +130,14 @@ def test_unanswered_data_reveals_the_loss_long_before_a_beacon():
 def test_a_full_broker_does_not_answer():
     world = world_with_device(delay=0.001, max_devices=1, greetings=False)
     other = DEVICE + 1
+    earlier = sent_by(world, other, "SOLICIT")
+    answers = sent_by(world, 0, "AVAILABLE")
     world.hear(other, [0])
     world.sim.brokers[other].link_up()
     world.run(0.9)
-    assert sent_by(world, other, "SOLICIT") == sum(at < 0.9 for at in accumulate(PAUSES_IN_NEW_CELL, initial=0.0))
-    assert sent_by(world, 0, "AVAILABLE") == 0
+    turns = sum(at < 0.9 for at in accumulate(PAUSES_IN_NEW_CELL, initial=0.0))
+    assert sent_by(world, other, "SOLICIT") - earlier == turns
+    assert sent_by(world, 0, "AVAILABLE") == answers
 
 
 @pytest.mark.parametrize("seconds", [1.0, 3.0])
@@ -139,10 +155,11 @@ def test_a_device_finds_a_cell_that_passes_frames_only_a_while_after_the_carrier
 
 def test_a_flapping_carrier_is_rate_limited():
     world = world_with_device(delay=0.001)
+    earlier = sent_by(world, DEVICE, "SOLICIT")
     world.every(0.02, world.sim.brokers[DEVICE].link_up, world.clock.time + 10.0)
     world.run(10.0)
     rate = LIMITS["solicitations"].total
-    assert sent_by(world, DEVICE, "SOLICIT") <= rate.burst + 10 * rate.per_second
+    assert sent_by(world, DEVICE, "SOLICIT") - earlier <= rate.burst + 10 * rate.per_second
     assert not world.kinds("device_detached")
 
 
@@ -160,7 +177,7 @@ def test_a_crowd_whose_broker_crashes_shares_a_few_solicitations(config):
 
 
 @with_and_without_a_key
-def test_a_crowd_without_any_broker_soon_falls_silent(config):
+def test_a_crowd_without_any_broker_soon_asks_hardly_more_often_than_one_device(config):
     world = crowd_at_one_broker(1, **config)
     solicitations = sent_by_all(world, "SOLICIT")
     world.crash(0)
@@ -171,7 +188,7 @@ def test_a_crowd_without_any_broker_soon_falls_silent(config):
     assert 1 <= asked - solicitations <= 30
     assert sent_by_all(world, "CHALLENGE") == challenges, "devices do not verify each other"
     world.run(120.0)
-    assert sent_by_all(world, "SOLICIT") == asked
+    assert 2 * 120 <= sent_by_all(world, "SOLICIT") - asked <= 3 * 120
     world.start(0)
     world.run(5.0)
     assert {broker_of(world, device) for device in world.devices} == {0}

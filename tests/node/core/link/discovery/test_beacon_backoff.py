@@ -7,6 +7,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.airtime import broadcast_cost
 from roamcast.node.core.link.discovery.beacon_backoff import BEACON_SHARE, BeaconBackoff
 from tests.node.support.lossy_air import Air, Host
+from tests.node.support.radio_world import RadioWorld, chain
 
 
 def cell(air: Air, *nodes: int, idle: bool = False, **config) -> list[Host]:
@@ -173,3 +174,35 @@ def test_a_sender_is_sparse_only_with_the_longest_interval_few_neighbors_and_no_
     changes = [{}, {"interval": 3999}, {"heard_count": 5}, {"depth": 1}]
     backoff = BeaconBackoff(NodeConfig(carry="epidemic"))
     assert [backoff.sender_is_sparse(hello._replace(**one)) for one in changes] == [True, False, False, False]
+
+
+def announced(world: RadioWorld, *links: tuple[int, int]) -> list[float]:
+    """Return the beacon interval of each link's first host, as the second knows it."""
+    return [world.brokers[receiver].neighbors.beacon_interval(sender) for sender, receiver in links]
+
+
+def test_only_a_leaf_backs_off_and_only_while_its_neighborhood_is_steady():
+    world = RadioWorld(4)
+    world.link(0, 1, 2)
+    world.run(28)
+    hosts = [(0, 1), (1, 2), (2, 1)]
+    assert announced(world, *hosts) == [0.5] * 3
+    world.run(10)
+    is_leaf = [host != 1 and world.brokers[host].tree.parent is not None for host in range(3)]
+    steady = [1.0 if one else 0.5 for one in is_leaf]
+    leaf = is_leaf.index(True)
+    for _ in range(2):
+        assert announced(world, *hosts) == steady
+        world.link(3, leaf)
+        world.run(1.2)
+        assert announced(world, (leaf, 1)) == [0.5]
+        world.unlink(3, leaf)
+        world.run(28)
+        assert announced(world, (leaf, 1)) == [0.5]
+        world.run(15)
+
+
+@pytest.mark.parametrize("config", [{"beacon_backoff": False}, {"preset": "published"}, {"carry": "epidemic"}], ids=str)
+def test_some_settings_keep_the_interval_of_a_steady_leaf(config):
+    world = chain(3, settle=60, **config)
+    assert announced(world, (0, 1), (1, 2), (2, 1)) == [0.5] * 3
