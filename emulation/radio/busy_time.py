@@ -1,7 +1,6 @@
 """The time for which radios find the channel busy, as in Linux's channel survey (`iw dev wlan0 survey dump`)."""
 
 import math
-from collections.abc import Iterable
 
 
 class BusyTime:
@@ -17,7 +16,7 @@ class BusyTime:
         self._on = [0.0] * hosts  # until each radio was last switched off
         self._taken = 0.0, 0.0
 
-    def add(self, hosts: Iterable[int], now: float, end: float) -> None:
+    def add(self, hosts: list[int], now: float, end: float) -> None:
         """Keep these hosts busy until at least `end`."""
         until = self._until
         busy = self._busy

@@ -76,12 +76,13 @@ class DiskChannel(Channel):
         now = transmission.start
         end = transmission.end
         self._sent[sender] += end - now
-        self.busy_time.add((sender,) + transmission.receivers, now, end)
+        hosts = [sender, *transmission.receivers]
+        self.busy_time.add(hosts, now, end)
         receivers = transmission.receivers if self._carrier_sense else ()
         on_air = self._on_air
         busy_since = self._busy_since
         idle_before = now - self._difs + ROUNDING
-        for host in (sender,) + receivers:
+        for host in hosts if self._carrier_sense else [sender]:
             heard = on_air[host]
             if heard.end <= idle_before:
                 busy_since[host] = now

@@ -142,6 +142,9 @@ class _TrackedCore(RoutingCore):
 
     def routed_message(self, route: tuple[NodeId, ...], message: wire.Message) -> None:
         reconfiguration_id = getattr(message, "reconfiguration_id", None)
+        if reconfiguration_id is None and self.tracker.cause is None:
+            super().routed_message(route, message)
+            return
         cause = None if reconfiguration_id is None else ("lost", LinkId(*reconfiguration_id))
         handle = super().routed_message
         self.tracker.run_with_cause(cause if cause in self.tracker.changes else None, lambda: handle(route, message))

@@ -4,7 +4,8 @@ SOLICIT and AVAILABLE work like the router solicitation and advertisement of IPv
 Both are broadcasts, so one exchange serves a whole crowd of devices:
 
 - A device asks a few times in quick succession. If it has no broker, it then asks at the pace of beacons, because
-  those of a broker may have backed off. It skips a turn if another device has just asked, or a broker has just answered.
+  those of a broker may have backed off. It skips a turn if another device has just asked, or a broker has just
+  answered.
 - A broker answers after a random delay, once for all who have asked meanwhile. It stays silent if several other brokers
   have answered first, as in Trickle (RFC 6206).
 """
@@ -23,7 +24,7 @@ PAUSES = (0.04, 0.08, 0.16, 0.32, 0.64)
 # In a new cell, the search begins with a shorter pause: with a key, the first SOLICIT only starts the handshakes.
 # It also lasts longer, because the carrier can come a second or two before the cell passes frames.
 PAUSES_IN_NEW_CELL = (0.01, *PAUSES, 1.28, 2.56, 5.12)
-# Without a broker, a device then asks at the first poll after this share of `hello_interval`, which is every second one.
+# Without a broker, a device then asks after this share of `hello_interval`, which is at every second poll.
 REPEAT_PAUSE = 0.75
 # A device does not ask within this many seconds after another device, whose answers it will hear too.
 HOLD_OFF = 0.05

@@ -77,18 +77,28 @@ def urgent_timeout(base_rate: float, monitor: CongestionMonitor, now: float) -> 
     return failure_time(base_rate, RADIO_TRIES) + 2 * monitor.base_round_trip + monitor.longest_pause(now)
 
 
-@dataclass(slots=True)
 class _SentMessage:
-    destination: NodeId
-    envelope: wire.Relay
-    failed: Callable[[], None] | None
-    timeouts: tuple[float, ...]
-    is_urgent: bool
-    first_sent_at: float
-    sent_at: float = 0.0
-    queued: int = 1  # messages in flight at the latest try, which may all have waited in the radio
-    tries: int = 0
-    timer: Timer | None = None
+    """A message that awaits its acknowledgement. It is no dataclass, whose constructor would not be compiled."""
+
+    def __init__(
+        self,
+        destination: NodeId,
+        envelope: wire.Relay,
+        failed: Callable[[], None] | None,
+        timeouts: tuple[float, ...],
+        is_urgent: bool,
+        first_sent_at: float,
+    ) -> None:
+        self.destination = destination
+        self.envelope = envelope
+        self.failed = failed
+        self.timeouts = timeouts
+        self.is_urgent = is_urgent
+        self.first_sent_at = first_sent_at
+        self.sent_at = 0.0
+        self.queued = 1  # messages in flight at the latest try, which may all have waited in the radio
+        self.tries = 0
+        self.timer: Timer | None = None
 
     def is_reroutable(self) -> bool:
         """Return whether the sender asks for a single try, because it has other paths."""

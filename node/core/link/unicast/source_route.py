@@ -135,6 +135,9 @@ class SourceRouter(Component):
         is_direct: bool = False,
     ) -> bool:
         neighbor = fragments[0].route[1]
+        if len(fragments) == 1 and neighbor not in self._waiting and not self._relay.has_in_flight(neighbor):
+            self._send_fragment(neighbor, None, Transfer(fragments, 0.0, on_failure, is_direct), fragments[0])
+            return True
         flow = flow_of_message(message, self._endpoint.config)
         while len(fragments) + sum(map(len, self._waiting.values())) > limit:
             self._endpoint.limiter.limit_reached("source_route_queue", limit)
@@ -178,18 +181,21 @@ class SourceRouter(Component):
         if self._waiting:
             self._endpoint.env.call_later(POLL_INTERVAL, self._send_fragments)
 
-    def _send_fragment(self, neighbor: NodeId, queue: FragmentQueue, transfer: Transfer, fragment: wire.Routed) -> None:
+    def _send_fragment(
+        self, neighbor: NodeId, queue: FragmentQueue | None, transfer: Transfer, fragment: wire.Routed
+    ) -> None:
+        """Pass a fragment to the relay. `queue` is None for a short message that has not had to wait."""
         failed = partial(self._on_fragment_failed, neighbor, transfer)
         is_reroutable = transfer.on_failure is not None and not transfer.is_direct
         if not is_reroutable:
             tries = len(ACK_TIMEOUTS)
-        elif queue.is_streaming():
+        elif queue is not None and queue.is_streaming():
             # The neighbor has just acknowledged a fragment, and a failure would waste all that it has received.
             tries = 2
         else:
             # The radio has retried already, and the relay goes on while it hears the neighbor. Another path costs less.
             tries = 1
-        is_paced = transfer.is_fragmented or queue.is_interleaving()
+        is_paced = transfer.is_fragmented or (queue is not None and queue.is_interleaving())
         may_delay_ack = is_reroutable and not is_paced
         force = is_reroutable or transfer.is_direct
         self._relay.send(neighbor, fragment, failed, force, tries, may_delay_ack)

@@ -150,10 +150,10 @@ class Summaries:
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
         return self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)])
 
-    def received(self, span: float, tags: Sequence[Tag], reaches_all: bool = True) -> None:
+    def received(self, span: float, tags: Sequence[Tag], reaches_all: Callable[[], bool]) -> None:
         """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer.
 
-        `reaches_all` tells whether all of this node's neighbors are in range of the summary's sender.
+        `reaches_all()` returns whether all of this node's neighbors are in range of the summary's sender.
         """
         now = self._env.now()
         by_tag = self._history.by_tag
@@ -176,10 +176,14 @@ class Summaries:
         if lacking:
             self.offer(lacking)
             self.trickle.reset()
-        elif listed <= by_tag.keys() and self._covers_next_summary(span, reaches_all):
+        elif (
+            not self.trickle.is_suppressed()
+            and listed <= by_tag.keys()
+            and self._covers_next_summary(span, reaches_all)
+        ):
             self.trickle.heard_consistent()
 
-    def _covers_next_summary(self, span: float, reaches_all: bool) -> bool:
+    def _covers_next_summary(self, span: float, reaches_all: Callable[[], bool]) -> bool:
         """Return whether a neighbor's summary can stand in for this node's next one.
 
         The rare summaries of the longer intervals are the last chance of a lost event. A substitute must therefore
@@ -188,7 +192,7 @@ class Summaries:
         """
         if self.trickle.interval == 1:
             return True
-        if not reaches_all:
+        if not reaches_all():
             return False
         now = self._env.now()
         entries = self._history.received_since(now - min(SPAN * self.trickle.interval, self.window))

@@ -22,6 +22,10 @@ class Trickle:
         """Count a neighbor's transmission that agrees with this node's state."""
         self._consistent += 1
 
+    def is_suppressed(self) -> bool:
+        """Return whether enough neighbors have spoken in this interval."""
+        return self._consistent >= self._redundancy
+
     def reset(self) -> None:
         """Return to the shortest interval, after a change or an inconsistency."""
         if self._elapsed:
@@ -34,7 +38,7 @@ class Trickle:
         self._elapsed += 1
         if self._elapsed < self.interval:
             return False
-        transmit = self._consistent < self._redundancy
+        transmit = not self.is_suppressed()
         self.interval = min(2 * self.interval, self._max_interval)
         self._elapsed = 0
         self._consistent = 0

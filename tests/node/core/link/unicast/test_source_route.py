@@ -190,9 +190,9 @@ def test_a_full_queue_hands_back_a_message_of_the_longest_flow_but_not_from_with
     def send(name, message):
         return router.send_paced((1, 2), message, lambda failure: failures.append((name, failure)))
 
-    for number, name in enumerate(["oldest", "second", "third"]):
+    for number, name in enumerate(["in flight", "oldest", "second", "third"]):
         send(name, event(number))
-    assert (send("new", event(3, source=source)), failures) == (returned != "new", [])
+    assert (send("new", event(4, source=source)), failures) == (returned != "new", [])
     host.wait(0)
     assert failures == [(returned, SendFailure.QUEUE_FULL)]
 

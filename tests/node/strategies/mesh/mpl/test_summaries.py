@@ -90,7 +90,7 @@ def test_a_neighbor_is_offered_the_settled_events_that_its_summary_covers_and_la
     listed = node.receive()
     node.store.remove(node.receive(wait=2.75).id)
     node.receive(wait=0.05)  # its flood is under way
-    node.summaries.received(4.0, [listed.tag])
+    node.summaries.received(4.0, [listed.tag], lambda: True)
     assert node.offers() == [[2]]
 
 
@@ -98,7 +98,7 @@ def test_an_overheard_offer_cancels_the_own_one():
     node = Node()
     entries = [node.receive(), node.receive()]
     node.summaries.offer(entries)
-    node.summaries.received(0.0, [entries[0].tag, b"new"])
+    node.summaries.received(0.0, [entries[0].tag, b"new"], lambda: True)
     assert node.offers() == [[1]]
 
 
@@ -125,7 +125,7 @@ def test_two_summaries_with_the_same_events_suppress_the_own_one(neighbors, extr
     node = Node()
     entry = node.receive(wait=1.0)
     for _ in range(neighbors):
-        node.summaries.received(4.0, [entry.tag, *extra])
+        node.summaries.received(4.0, [entry.tag, *extra], lambda: True)
     assert bool(node.summaries.for_beacon()) == is_sent
 
 
@@ -136,7 +136,7 @@ def test_a_summary_that_reaches_back_less_far_suppresses_none(span, is_sent):
     node.receive(wait=7.25)
     node.summaries.for_beacon()
     for _ in range(2):
-        node.summaries.received(span, [])
+        node.summaries.received(span, [], lambda: True)
     assert any(node.summaries.for_beacon() for _ in range(2)) == is_sent
 
 
@@ -146,7 +146,7 @@ def test_a_summary_that_lacks_an_event_restarts_the_interval():
     for _ in range(100):
         node.summaries.for_beacon()
     assert node.summaries.trickle.interval == 16
-    node.summaries.received(4.0, [])
+    node.summaries.received(4.0, [], lambda: True)
     assert node.summaries.for_beacon()
 
 
@@ -175,7 +175,7 @@ def test_the_long_summaries_of_many_neighbors_leave_room_for_few_own_ones(heard,
     for _ in range(2 * MAX_SKIPPED + 2):
         node.receive(wait=0.5)
         for _ in range(heard):
-            node.summaries.received(0.001, tags)
+            node.summaries.received(0.001, tags, lambda: True)
         node.summaries.trickle.reset()
         summaries += node.summaries.for_beacon()
     assert len(summaries) == sent
@@ -185,7 +185,7 @@ def test_offers_after_an_outage_wait_for_room_but_other_offers_do_not():
     node = Node(base_rate=1e5)
     entries = [node.receive(wait=1.1) for _ in range(10)]
     for _ in range(10):
-        node.summaries.received(0.0, [b"%d" % number for number in range(MAX_TAGS)])
+        node.summaries.received(0.0, [b"%d" % number for number in range(MAX_TAGS)], lambda: True)
     node.summaries.note_missing(entries[7])
     node.summaries.offer([entries[0]])
     assert node.offers() == [[0]]

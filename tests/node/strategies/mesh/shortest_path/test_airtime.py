@@ -20,7 +20,7 @@ def datagram(size, rate):
 
 def fewest_targets(topology, size=500, data_rate=12e6):
     """Return the number of targets from which an event is flooded, and check that it also is for more."""
-    choices = [flood_is_cheaper(size, targets, topology, 6e6, data_rate) for targets in range(1000)]
+    choices = [flood_is_cheaper(size, targets, lambda: topology, 6e6, data_rate) for targets in range(1000)]
     assert choices == sorted(choices)
     return choices.index(True)
 

@@ -43,10 +43,10 @@ def test_a_neighbor_is_no_next_hop_after_a_failure_or_two_lost_beacons():
     node = Node()
     node.costs.failed(1)
     node.run(2.0)
-    assert node.costs.usable() == {2: 1.5}
+    assert node.costs.usable(node.costs.present()) == {2: 1.5}
     node.heard[1] = node.time
     node.run(0.5)
-    assert node.costs.usable() == {1: 1.5}
+    assert node.costs.usable(node.costs.present()) == {1: 1.5}
 
 
 @pytest.mark.parametrize(
@@ -65,4 +65,4 @@ def test_the_mean_signal_cost_counts_weak_signals_but_no_lost_beacons(signals, c
 def test_a_constant_strong_signal_changes_no_cost(signal):
     node = Node()
     node.signals.update({1: signal, 2: signal})
-    assert (node.costs.usable(), node.costs.mean_signal_cost()) == ({1: 1.5, 2: 1.5}, 0)
+    assert (node.costs.usable(node.costs.present()), node.costs.mean_signal_cost()) == ({1: 1.5, 2: 1.5}, 0)
