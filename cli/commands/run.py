@@ -24,6 +24,7 @@ from roamcast.cli.console import hint, info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, Restart, UserError, with_flags
 
 if TYPE_CHECKING:
+    from roamcast.diagnostics import Diagnostic
     from roamcast.emulation.worlds.base import Progress, Report
     from roamcast.topologies.scenario.scenario import Scenario
 
@@ -170,9 +171,9 @@ def _read(args: Arguments, seed: int | None) -> Scenario:
 
 
 def _load(args: Arguments, seed: int | None) -> Scenario:
-    """Load the scenario with the options applied, and print its trace's summary and its warnings."""
+    """Load the scenario with the options applied, and print the summaries of its inputs."""
     from roamcast.cli.compiler import automatic
-    from roamcast.emulation import overview, runner
+    from roamcast.emulation import overview
     from roamcast.topologies.scenario import summary
 
     scenario = _read(args, seed)
@@ -198,9 +199,17 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
             *summary.overridden_defaults(scenario),
         ):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)
-    for warning in runner.warnings(scenario):
-        warn(warning)
     return scenario
+
+
+def _print_warnings(scenario: Scenario) -> list[Diagnostic]:
+    """Print the scenario's warnings, and return them."""
+    from roamcast.emulation import runner
+
+    warnings = runner.warnings(scenario)
+    for warning in warnings:
+        warn(warning)
+    return warnings
 
 
 def _measure(args: Arguments) -> int:
@@ -209,10 +218,11 @@ def _measure(args: Arguments) -> int:
     from roamcast.analysis.report.setup_labels import setup_labels
     from roamcast.analysis.report.text import Summary, window_label
     from roamcast.diagnostics import Diagnostic
-    from roamcast.experiments.studies.backends import measure_scenario, warnings
+    from roamcast.experiments.studies.backends import measure_scenario, unused_keys
 
     scenario = _load(args, args.seed)
-    result = measure_scenario(scenario, warnings(scenario))
+    warnings = _print_warnings(scenario)
+    result = measure_scenario(scenario, warnings + unused_keys(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     run = scenario.run
     window = window_label(run.window, run.grace, run.deadline)
@@ -252,6 +262,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
     scenario = _load(args, seeds[0])
+    _print_warnings(scenario)
     study = of_scenario(lambda seed: _read(args, seed), text)
     out = args.out or rundir.default_path(scenario.run.name)
     seconds = automatic.run_time([scenario]) if spark_options.is_local(args) else 0
@@ -281,6 +292,7 @@ def _run_once(args: Arguments) -> int:
     from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 
     scenario = _load(args, args.seed)
+    _print_warnings(scenario)
     out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)
     if virtual.discards(out):
         raise UserError(f"{out}: would be lost when the guest ends; use the current folder, or `guest run --share DIR`")

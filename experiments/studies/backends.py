@@ -93,11 +93,13 @@ def _time_limit(seconds: int) -> Iterator[None]:
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the scenario's warnings, including those about keys that need a run directory."""
+    return runner.warnings(scenario) + unused_keys(scenario)
+
+
+def unused_keys(scenario: Scenario) -> list[Diagnostic]:
+    """Return a warning for each key that is set, but needs a run directory."""
     unused = [f"run.{key}" for key in ("journal", "capture_limit") if getattr(scenario.run, key)]
-    return [
-        *runner.warnings(scenario),
-        *(Diagnostic("unused-key", key, "has no effect without a run directory") for key in unused),
-    ]
+    return [Diagnostic("unused-key", key, "has no effect without a run directory") for key in unused]
 
 
 def measure_keys(values: dict[str, Any]) -> dict[str, Any]:
