@@ -1,23 +1,21 @@
 """Writes a figure and a table of docs/results/studies.md, with the two commands that the page shows.
 
-The README shows the figures of contributions and pause-time too, and gets the latter's caption.
+The README shows the figure of contributions too.
 
     python -m benchmarks.protocols.bench_studies {contributions | filters | pause-time}
 
-The runs go to studies/NAME. That folder must not exist yet, because the sweep's cost is measured too.
+The runs go to studies/NAME, and finished ones are reused.
 """
 
 import argparse
-import os
-import re
 import shlex
 import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import roamcast
 from benchmarks import measured
-from benchmarks.processes import measure
 from roamcast.analysis import Results
 from roamcast.analysis.comparison.compare import DIFFERS
 from roamcast.analysis.definitions.registry import BY_KEY
@@ -82,54 +80,29 @@ STUDIES = {
 }
 
 
-def count_seeds(results: Results) -> int:
-    return len({run.seed for run in results.runs})
-
-
-def write_caption(name: str, description: str, results: Results, minutes: float) -> None:
-    """Replace the README's image of a study, and the line below it. `minutes` is the sweep's CPU time."""
-    figure = f"docs/results/figures/studies/{name}.svg"
-    keys = results.runs[0].keys
-    caption = (
-        f"Each point is the mean of {count_seeds(results)} runs of {keys['run.duration']:g} s with "
-        f"{keys['hosts.count']} hosts. All runs took {minutes:.0f} CPU minutes."
-    )
-    readme = ROOT / "README.md"
-    pattern = rf"!\[.*\]\({re.escape(figure)}\)\n\nEach point .*"
-    text, count = re.subn(pattern, f"![{description}]({figure})\n\n{caption}", readme.read_text(encoding="utf-8"))
-    assert count == 1, f"README.md has no caption below {figure}"
-    readme.write_text(text, encoding="utf-8")
-
-
-def write_section(name: str, folder: Path, stamp: str) -> Results:
-    """Copy the figure of a finished study, write its table, and return its results."""
+def write_section(name: str, folder: Path, stamp: str) -> None:
+    """Copy the figure of a finished study, and write its table."""
     figure = f"figures/studies/{name}.svg"
     [panels] = folder.glob("figure-panels*.svg")
     shutil.copyfile(panels, pages.DOCS / "results" / figure)
     results = roamcast.load(folder)
     description, tabulate = STUDIES[name]
     header, *rows = tabulate(results)
-    seeds = f"Each point has {count_seeds(results)} seeds."
+    seeds = f"Each point has {len({run.seed for run in results.runs})} seeds."
     text = f"{seeds}\n\n![{description}]({figure})\n\n{measured.table(header, rows)}"
     text = measured.with_provenance(text, stamp)
     measured.write(pages.DOCS / PAGE, f"benchmarks/protocols/bench_studies.py {name}", text)
-    return results
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("name", choices=STUDIES)
     args = parser.parse_args()
-    folder = ROOT / "studies" / args.name
-    if folder.exists():
-        parser.error(f"{folder} exists; move or delete it")
     stamp = measured.stamp(load=False)
     commands = next(block for block in pages.blocks(PAGE, "sh") if f"studies/{args.name}" in block).splitlines()
-    os.chdir(ROOT)
-    sweep, _ = (measure([ROOT / "roamcast", *shlex.split(command)[1:]]) for command in commands)
-    results = write_section(args.name, folder, stamp)
-    if args.name == "pause-time":
-        write_caption(args.name, STUDIES[args.name][0], results, sweep.cpu / 60)
+    for command in commands:
+        subprocess.run([ROOT / "roamcast", *shlex.split(command)[1:]], cwd=ROOT, check=True)
+    write_section(args.name, ROOT / "studies" / args.name, stamp)
 
 
 if __name__ == "__main__":
