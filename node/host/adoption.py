@@ -14,7 +14,7 @@ from roamcast.migrations import node_log
 from roamcast.node.core.base import stored_event
 from roamcast.node.filters import FilterError, check_attributes
 from roamcast.node.host.boot import uptime
-from roamcast.node.host.sqlite_storage import connect, continue_clock, create_tables, write_row
+from roamcast.node.host.sqlite_storage import connect, continue_clock, create_tables, read_rows, write_row
 from roamcast.node.layers.durable.log import SEQUENCE_BITS, STUB_PREFIX
 from roamcast.node.storage import CARRIED, EPOCHS, EXPIRY, HEADER, LOG, TRUNCATION, Row
 from roamcast.node.types import NodeId
@@ -30,8 +30,8 @@ def adopt_log(source: Path, target: Path, node: NodeId) -> int:
         new.execute("BEGIN")
         create_tables(new, target)
         time_shift = _now(new) - _now(old)
-        known_epochs = {row.data for row in _rows(new, EPOCHS)}
-        epochs = [row for row in _rows(old, EPOCHS) if row.data not in known_epochs]
+        known_epochs = {row.data for row in read_rows(new, EPOCHS)}
+        epochs = [row for row in read_rows(old, EPOCHS) if row.data not in known_epochs]
         last_incarnation = new.execute(f"SELECT coalesce(max(key), 0) FROM {EPOCHS}").fetchone()[0]
         incarnations = {row.key: number for number, row in enumerate(epochs, last_incarnation + 1)}
         # The log is searched by time, so the adopted rows must not precede its own.
@@ -48,28 +48,18 @@ def adopt_log(source: Path, target: Path, node: NodeId) -> int:
         write_row(new, HEADER, Row(1, 0.0, node_log.header(node)))
         for row in epochs:
             write_row(new, EPOCHS, Row(incarnations[row.key], row.time + time_shift, row.data))
-        for row in _rows(old, CARRIED):
+        for row in read_rows(old, CARRIED):
             write_row(new, CARRIED, row._replace(time=row.time + time_shift))
-        for row in _rows(old, EXPIRY):
+        for row in read_rows(old, EXPIRY):
             append(EXPIRY, row, row.data)
-        for row in _rows(old, TRUNCATION):
+        for row in read_rows(old, TRUNCATION):
             append(LOG, row, b"")  # an empty row brings subscribers a notice
-        return sum(append(LOG, row, _under_id(row.data, node)) for row in _rows(old, LOG))
+        return sum(append(LOG, row, _under_id(row.data, node)) for row in read_rows(old, LOG))
 
 
 def _now(database: sqlite3.Connection) -> float:
     offset, _ = continue_clock(database)
     return offset + uptime()
-
-
-def _rows(database: sqlite3.Connection, table: str) -> list[Row]:
-    """Return a table's rows. A damaged one has no data."""
-    rows = []
-    query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} ORDER BY key"
-    for key, time, data, checksum in database.execute(query):
-        is_intact = data and node_log.checksum(key, time, data) == checksum
-        rows.append(Row(key, time, data if is_intact else b""))
-    return rows
 
 
 def _under_id(data: bytes, node: NodeId) -> bytes:

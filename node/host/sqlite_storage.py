@@ -2,7 +2,7 @@
 
 import glob
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -68,6 +68,15 @@ def write_row(database: sqlite3.Connection, table: str, row: Row) -> None:
     database.execute(f"REPLACE INTO {table} VALUES (?, ?, ?, ?)", values)
 
 
+def read_rows(database: sqlite3.Connection, table: str, after: int = -1) -> Generator[Row]:
+    """Yield the rows of a table whose keys exceed `after`, in their order. A damaged one has no data."""
+    query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} WHERE key > ? ORDER BY key"
+    with closing(database.execute(query, (after,))) as found:
+        for key, time, data, checksum in found:
+            is_intact = data and node_log.checksum(key, time, data) == checksum
+            yield Row(key, time, data if is_intact else b"")
+
+
 class SqliteStorage:
     """Implements `Storage`. Calls `tick` before it reports the end of a commit.
 
@@ -99,12 +108,10 @@ class SqliteStorage:
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         assert self._reader is not None
         rows = []
-        query = f"SELECT key, time, CAST(data AS BLOB), checksum FROM {table} WHERE key > ? ORDER BY key"
-        with self._errors(), closing(self._reader.execute(query, (after,))) as found:
-            for key, time, data, checksum in found:
-                is_intact = data and node_log.checksum(key, time, data) == checksum
-                rows.append(Row(key, time, data) if is_intact else Row(key, uptime() + self._clock_offset, b""))
-                max_bytes -= len(rows[-1].data) + ROW_OVERHEAD
+        with self._errors(), closing(read_rows(self._reader, table, after)) as found:
+            for row in found:
+                rows.append(row if row.data else row._replace(time=uptime() + self._clock_offset))
+                max_bytes -= len(row.data) + ROW_OVERHEAD
                 if max_bytes <= 0:
                     break
         return rows

@@ -186,11 +186,9 @@ class Sessions(Component):
         return len(self.links) < self._config.max_devices
 
     def _make_room(self) -> bool:
-        """Return whether one more session fits, if need be after an eviction."""
-        return len(self.by_device) < self._config.max_devices or self._evict()
-
-    def _evict(self) -> bool:
-        """End the session that has been away longest. Return False if all devices are attached."""
+        """Return whether one more session fits, if need be in place of the one that has been away longest."""
+        if len(self.by_device) < self._config.max_devices:
+            return True
         away = [session for session in self.by_device.values() if session.link is None]
         if away:
             longest_away = min(away, key=lambda session: session.away_since)

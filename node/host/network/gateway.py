@@ -7,6 +7,8 @@ neighbor's latest datagram. If a neighbor shares two links, the replay window di
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
 
 import trio
 
@@ -72,7 +74,8 @@ class GatewayTransport:
     # ---- receiving
     def listen(self, env: InputClock, broker: Receiver) -> None:
         for transport in self.transports:
-            transport.listen(env, _InterfaceReceiver(self, transport, broker))
+            dispatch = partial(self.dispatch, transport, broker)
+            transport.listen(env, SimpleNamespace(datagram_received=dispatch, is_established=broker.is_established))
 
     def dispatch(self, via: UdpTransport, broker: Receiver, datagram: bytes, signal: int | None, source: bytes) -> bool:
         """Pass a datagram to the broker, and learn the sender's interface. Return whether it was accepted."""
@@ -103,18 +106,3 @@ class GatewayTransport:
         async with trio.open_nursery() as nursery:
             for transport in self.transports:
                 nursery.start_soon(transport.follow, tick)
-
-
-class _InterfaceReceiver:
-    """Tells the gateway on which interface a datagram has arrived."""
-
-    def __init__(self, gateway: GatewayTransport, transport: UdpTransport, broker: Receiver) -> None:
-        self._owner = gateway
-        self._transport = transport
-        self._broker = broker
-
-    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
-        return self._owner.dispatch(self._transport, self._broker, datagram, signal, source)
-
-    def is_established(self, node: NodeId, /) -> bool:
-        return self._broker.is_established(node)

@@ -169,30 +169,21 @@ class LinkMonitor:
     """Listens on rtnetlink for changes of links and addresses."""
 
     def __init__(self) -> None:
-        self._socket: socket.socket | None = None
-        with contextlib.suppress(OSError):  # fall back to polling
-            self._socket = socket.socket(
-                socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE
-            )
+        self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE)
+        with contextlib.suppress(OSError):  # a sandbox may have no notifications, which leaves polling
             self._socket.bind((0, LINKS | IPV4 | IPV6))
 
     async def wait(self) -> None:
         """Wait until an interface may have changed."""
-        if self._socket is None:
-            await trio.sleep(POLL_INTERVAL / 5)
-            return
         with trio.move_on_after(POLL_INTERVAL):
             await trio.lowlevel.wait_readable(self._socket)
 
     async def settle(self) -> None:
         """Wait for further notifications of the same change, and discard them all."""
-        if self._socket is None:
-            return
         await trio.sleep(DEBOUNCE)
         with contextlib.suppress(OSError):  # drained, or overrun
             while self._socket.recv(65536):
                 pass
 
     def close(self) -> None:
-        if self._socket is not None:
-            self._socket.close()
+        self._socket.close()

@@ -74,7 +74,7 @@ def test_publications_are_accepted_only_after_the_handoff():
 
 
 def test_the_longest_absent_device_is_evicted():
-    world = world_with_device()
+    world = world_with_device(max_devices=2)
     other = DEVICE + 1
     world.subscribe(other, 'kind = "b"')
     world.hear(other, [0])
@@ -84,7 +84,7 @@ def test_the_longest_absent_device_is_evicted():
     world.run(10.0)
     sessions = world.sim.brokers[0].sessions
     assert set(sessions.by_device) == {DEVICE, other}
-    assert sessions._evict()
+    assert sessions._make_room()
     assert set(sessions.by_device) == {DEVICE}
 
 
