@@ -287,6 +287,9 @@ class SessionRouter(Router, Protocol):
     def mode(self) -> str:
         """Return how this node forwards events at present: "tree" or "broadcast"."""
 
+    def session_missed(self, hop: str, since: float) -> None:
+        """Recover the events since a time (s) for a device whose buffer is missing, where backfill has no tree."""
+
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
 

@@ -31,6 +31,7 @@ from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.roaming.buffer import Entry, record_dropped
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker, last_serial, listed_in
 from roamcast.node.core.roaming.session import Session
+from roamcast.node.core.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import unwrap_event
@@ -208,6 +209,8 @@ class Handoffs:
         timed_out = bool(handoff.pending)
         if handoff.has_gap:
             self._request_backfill(handoff)
+            if self._config.backfill_window:
+                self._routing.session_missed(session.hop, self._missed_since(session))
         if timed_out or handoff.has_gap:
             session.merge([])  # backfill may have reordered events
         if handoff.transfers:
@@ -224,7 +227,11 @@ class Handoffs:
     def _request_backfill(self, handoff: Handoff) -> None:
         session = handoff.session
         for layer in self._endpoint.layers:
-            layer.session_missed(session.hop, list(session.filters.values()), session.absent_since)
+            layer.session_missed(session.hop, list(session.filters.values()), self._missed_since(session))
+
+    def _missed_since(self, session: Session) -> float:
+        """Return the time (s) from which the device may lack events. Some were under way when it was last served."""
+        return max(session.absent_since - REPAIR_WINDOW, self._env.now() - self._config.backfill_window)
 
     def _forgo(self, session: Session) -> None:
         """Serve the device without its buffered events, and make it forget its previous sessions."""

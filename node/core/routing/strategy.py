@@ -144,6 +144,9 @@ class Strategy(Component):
         for key in keys:
             self.table.remove(client, key)
 
+    def session_missed(self, hop: str, since: float) -> None:
+        """Recover the events since a time (s) for a device whose buffer is missing, where backfill has no tree."""
+
     def publish(self, event: AnyEvent) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
         raise NotImplementedError

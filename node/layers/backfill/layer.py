@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 from roamcast.node import wire
 from roamcast.node.core.base.layer import EventTest, Layer
-from roamcast.node.core.routing.propagation import REPAIR_WINDOW, PropagatingStrategy
+from roamcast.node.core.routing.propagation import PropagatingStrategy
 from roamcast.node.core.routing.strategy import Context
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing_core import RoutingCore
@@ -65,7 +65,6 @@ class Backfill(Layer):
                     budget.charge(budget.load.count_unicast(entry.size))
 
         budget = self._ctx.budget
-        since = max(since - REPAIR_WINDOW, self._env.now() - self._ctx.endpoint.config.backfill_window)
         budget.request(deliver_stored)
         if isinstance(self._routing, SubscriptionForwarding):
             for subscription in list(self._routing.table.filters_of(hop).values()):

@@ -124,6 +124,9 @@ class LoneSessions(IdealChannels):
     def unsubscribe_all(self, hop, keys):
         self.subscribed -= {(hop, key) for key in keys}
 
+    def session_missed(self, hop, since):
+        pass
+
     def synchronized_links(self):
         return list(self.tree_links.values())
 

@@ -49,6 +49,7 @@ class Change(NamedTuple):
     slot: int
     filter: Filter | None  # None empties the slot
     start: float  # the time since which the host has had the filter, at the earliest
+    missed_since: float | None = None  # the host asks for the matching events since then, even if it has had them
 
 
 def changes_of(message: wire.HostFilters | wire.DurableFilters, issued_at: float) -> list[Change] | None:
@@ -60,14 +61,16 @@ def changes_of(message: wire.HostFilters | wire.DurableFilters, issued_at: float
     version = message.after
     slot = 0
     for row in rows:
-        if len(row.numbers) != 3:
+        if len(row.numbers) not in (3, 4):
             return None
-        version_step, slot_step, age = row.numbers
+        version_step, slot_step, age, *gap = row.numbers
         version += version_step
         slot += slot_step
         if version_step < 1 or version > message.version or not 0 <= slot < MAX_SLOTS or not 0 <= age <= MAX_FILTER_AGE:
             return None
-        changes.append(Change(version, slot, row.filter, issued_at - age))
+        if gap and not 0 < gap[0] <= MAX_FILTER_AGE:
+            return None
+        changes.append(Change(version, slot, row.filter, issued_at - age, issued_at - gap[0] if gap else None))
     return changes
 
 
@@ -120,6 +123,12 @@ class Announcement:
         for slot in withdrawn[len(added) :]:
             self.apply(Change(self.version + 1, slot, None, self.issued_at))
 
+    def ask_again(self, missed_since: Mapping[Filter, float]) -> None:
+        """Make a change for each of these filters that asks for its events since that time."""
+        for change in list(self.slots.values()):
+            if change.filter is not None and change.filter in missed_since:
+                self.apply(change._replace(version=self.version + 1, missed_since=missed_since[change.filter]))
+
     def changes_after(self, version: int) -> list[Change]:
         return [change for change in self.slots.values() if change.version > version]
 
@@ -135,10 +144,14 @@ class Announcement:
         version = after
         slot = 0
         for change in changes[: filter_rows.MAX_ROWS]:
-            age = 0 if change.filter is None else min(max(round(self.issued_at - change.start), 0), MAX_FILTER_AGE)
-            rows.append(Row((change.version - version, change.slot - slot, age), change.filter))
+            age = 0 if change.filter is None else self._age_of(change.start)
+            gap = () if change.missed_since is None else (max(self._age_of(change.missed_since), 1),)
+            rows.append(Row((change.version - version, change.slot - slot, age, *gap), change.filter))
             version = change.version
             slot = change.slot
         data, count = filter_rows.pack(rows, MAX_CHANGE_BYTES)
         last = self.version if count == len(changes) else changes[count - 1].version
         return last, data
+
+    def _age_of(self, time: float) -> int:
+        return min(max(round(self.issued_at - time), 0), MAX_FILTER_AGE)

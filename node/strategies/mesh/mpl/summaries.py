@@ -136,6 +136,12 @@ class Summaries:
             self._is_summary_scheduled = True
             self._request_soon(self._send_summary)
 
+    def reach_back(self, since: float) -> None:
+        """Want the events since an earlier time, and send a summary that makes the neighbors offer them."""
+        self._wanted_since = min(self._wanted_since, since)
+        self.trickle.reset()
+        self._request_soon(lambda: self._broadcast(self._summary_of(self._env.now() - since)))
+
     def _send_summary(self) -> None:
         self._is_summary_scheduled = False
         if self._history.entries:

@@ -40,7 +40,7 @@ def test_a_device_waits_for_its_crashed_broker_only_as_long_as_a_search_takes():
 
 
 def test_buffered_events_wait_for_the_recovery_budget_of_the_previous_broker():
-    world = world_with_device(strategy="shortest_path", delay=0.002)
+    world = world_with_device(strategy="shortest_path", delay=0.002, backfill_window=0)  # or the publisher steps in
     events = []
     for previous, new in [(0, 2), (2, 0)]:
         world.hear(DEVICE, [])

@@ -26,7 +26,7 @@ class AnnouncingNode(Node):
         self.changed = []
         self.distances = DistanceTable(0, self.env.now)
         self.flood = FilterFlood(self, self, self, self.distances)
-        self.table = HostFilterTable(self, self.flood, self, self.distances, self.changed.append)
+        self.table = HostFilterTable(self, self.flood, self, self.distances, self.changed.append, None)
 
     def take(self, wait=1.0):
         """Wait, and return the host and the two versions of each new message."""

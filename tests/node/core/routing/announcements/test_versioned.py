@@ -35,8 +35,8 @@ def test_a_new_filter_takes_the_slot_of_a_withdrawn_one_in_a_single_change():
     own = announcement()
     own.replace({A: 10.0, B: 20.0})
     own.replace({B: 99.0, C: 30.0})
-    assert changes_of(own.message(0, 100.0), 100.0) == [(2, 1, B, 20.0), (3, 0, C, 30.0)]
-    assert changes_of(own.message(2, 100.0), 100.0) == [(3, 0, C, 30.0)]
+    assert changes_of(own.message(0, 100.0), 100.0) == [(2, 1, B, 20.0, None), (3, 0, C, 30.0, None)]
+    assert changes_of(own.message(2, 100.0), 100.0) == [(3, 0, C, 30.0, None)]
 
 
 @pytest.mark.seeds(2, extended=20)
@@ -64,6 +64,8 @@ def test_copies_of_partial_copies_end_with_the_filters_of_the_host(seed):
     [
         (1, 0),
         (1, 0, 0, 0),
+        (1, 0, 0, MAX_FILTER_AGE + 1),
+        (1, 0, 0, 1, 1),
         (0, 0, 0),
         (3, 0, 0),
         (1, -1, 0),
