@@ -94,3 +94,20 @@ def test_a_publisher_sends_again_only_what_the_device_may_have_missed():
     world.subscribe(1, 'kind = "c"')
     world.run(10)
     assert [host for _, host, _, _ in world.kinds("event_sent")[before:]].count(3) == len(recent)
+
+
+def test_a_restarted_broker_does_not_wait_for_a_neighbors_summary_to_list_a_missed_event():
+    """Summaries list only a few of the older events, at random."""
+    world = treeless_world("mpl")
+    world.hear(DEVICE, [])
+    world.crash(0)
+    missed = published(world, 1)
+    world.run(3)
+    world.start(0)
+    for _ in range(200):
+        world.publish(3, kind="b")
+        world.run(0.05)
+    world.run(10)
+    world.hear(DEVICE, [0])
+    world.run(3)
+    assert world.got(DEVICE) == missed
