@@ -22,6 +22,7 @@ ROW = [[100 * host, 0] for host in range(5)]
 SETTLED = 15.0  # s until the tree has converged
 CYCLE = 20.0  # s from one injection to the next
 WANTED = 'kind = "x"'
+UNNOTICED = {"stall_detection": False}  # or a burst would reveal the break, and its later events have other causes
 
 
 class Injection(NamedTuple):
@@ -121,9 +122,8 @@ def apart(times: int) -> Table:
 
 # ---- the tree ---------------------------------------------------------------------------------------------------
 def in_flight(times: int) -> Table:
-    return scenario(
-        times, FORK, (burst(t + 0.01, t + 0.1, every=0.005) for t in injection_times(times)), [1, 2, 3], flips(times)
-    )
+    bursts = (burst(t + 0.01, t + 0.1, every=0.005) for t in injection_times(times))
+    return scenario(times, FORK, bursts, [1, 2, 3], flips(times), node=UNNOTICED)
 
 
 def seeking(times: int) -> Table:
@@ -268,9 +268,8 @@ def next_down(times: int) -> Table:
             {"at": t + 8, "host": 1, "action": "start"},
             link(t + 12, "cut", 0, 3),
         ]
-    return scenario(
-        times, FORK, (burst(t + 0.01, t + 0.15, every=0.004) for t in injection_times(times)), [2, 3], faults
-    )
+    bursts = (burst(t + 0.01, t + 0.15, every=0.004) for t in injection_times(times))
+    return scenario(times, FORK, bursts, [2, 3], faults, node=UNNOTICED)
 
 
 def publisher_down(times: int) -> Table:
