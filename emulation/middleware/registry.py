@@ -13,7 +13,8 @@ from roamcast.emulation.middleware.zenoh import Zenoh
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.schema import plugins
 from roamcast.topologies import Scenario
-from roamcast.topologies.scenario.errors import from_validation, show
+from roamcast.topologies.scenario.errors import show
+from roamcast.topologies.scenario.schema_errors import from_validation
 
 ADAPTERS: plugins.PluginKind = ("roamcast.adapters", "ROAMCAST_MIDDLEWARE_PLUGINS", "ADAPTER")
 BUILT_IN: dict[str, type[Adapter]] = {"mqtt": Mqtt, "zenoh": Zenoh}

@@ -16,8 +16,8 @@ from roamcast.node.host import settings
 from roamcast.node.host.schedule import ContactSchedule
 from roamcast.topologies import Scenario, ScenarioError
 from roamcast.topologies.scenario import inheritance, loader
-from roamcast.topologies.scenario.errors import from_validation
 from roamcast.topologies.scenario.schema.base import AsTuple, Section
+from roamcast.topologies.scenario.schema_errors import from_validation
 
 MANAGED_KEYS = ("id", *settings.PATHS)  # of the node file; the fleet sets these itself
 Topics = Annotated[tuple[str, ...], AsTuple]

@@ -35,9 +35,10 @@ def test_the_version_equals_the_node_version(tmp_path):
     assert roamcast("--version", cwd=tmp_path).stdout == f"roamcast {__version__}\n"
 
 
-def test_help_imports_nothing_heavy():
+@pytest.mark.parametrize("word", ["--help", "example"])
+def test_help_and_the_examples_import_nothing_heavy(word):
     program = (
-        "import sys; from roamcast.cli.main import main; main(['--help']); "
+        f"import sys; from roamcast.cli.main import main; main([{word!r}]); "
         "print(sorted(m for m in sys.modules if m.split('.')[0] in "
         "('numpy', 'scipy', 'pydantic', 'pyspark', 'trio', 'pandas', 'scapy', 'matplotlib', 'analysis')))"
     )

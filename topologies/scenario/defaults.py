@@ -18,15 +18,7 @@ from roamcast.mobility.io.detect import by_name, side_files
 from roamcast.mobility.statistics import run_duration
 from roamcast.node.schema import config, seeds
 from roamcast.node.schema.ieee80211 import default_rates
-from roamcast.topologies.scenario.errors import (
-    HOST_LISTS,
-    MAX_REPORTED,
-    format_problem,
-    key_text,
-    one_line,
-    options_hint,
-    show,
-)
+from roamcast.topologies.scenario.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
 from roamcast.topologies.scenario.groups import (
     add_hosts,
     expand_roaming_groups,
@@ -36,6 +28,7 @@ from roamcast.topologies.scenario.groups import (
 )
 from roamcast.topologies.scenario.hosts import HostError, Naming
 from roamcast.topologies.scenario.inputs import link_table
+from roamcast.topologies.scenario.inputs.error import options_hint
 from roamcast.topologies.scenario.schema.mobility import kind_of
 from roamcast.topologies.scenario.schema.radio import LinksOptions
 

@@ -11,7 +11,8 @@ import unicodedata
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from roamcast.topologies.scenario.errors import InputError, show
+from roamcast.topologies.scenario.errors import show
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.util.phrases import abbreviate
 
 MAX_LISTED = 8  # names in one line

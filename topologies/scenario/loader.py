@@ -14,14 +14,16 @@ from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
 from roamcast.topologies.scenario import defaults, earlier_runs, examples, file_names, inheritance
-from roamcast.topologies.scenario.errors import InputError, ScenarioError, format_problem, from_validation, show
+from roamcast.topologies.scenario.errors import ScenarioError, format_problem, show
 from roamcast.topologies.scenario.groups import inherit_area, subtables
 from roamcast.topologies.scenario.inputs import ns2_traffic
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.inputs.traces import read_trace
 from roamcast.topologies.scenario.keys import Tables
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.aliases import Aliases
 from roamcast.topologies.scenario.schema.run import Run
+from roamcast.topologies.scenario.schema_errors import from_validation
 from roamcast.topologies.scenario.validation.scenario import find_obstacle_problems, find_problems
 
 MAX_BASES = 16

@@ -28,7 +28,7 @@ from pydantic import Field, ValidationError
 
 from roamcast.node.schema import secret
 from roamcast.topologies.scenario import examples, file_names, inheritance, loader
-from roamcast.topologies.scenario.errors import ScenarioError, describe_key, from_validation, show
+from roamcast.topologies.scenario.errors import ScenarioError, show
 from roamcast.topologies.scenario.file_names import MissingFileError
 from roamcast.topologies.scenario.keys import (
     duplicate_key,
@@ -40,6 +40,7 @@ from roamcast.topologies.scenario.keys import (
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.base import Section
 from roamcast.topologies.scenario.schema.mobility import Trace
+from roamcast.topologies.scenario.schema_errors import describe_key, from_validation
 
 MAX_SETTINGS = 1_000  # each is checked before the first run
 MAX_SEEDS = 1_000_000  # seeds in one list

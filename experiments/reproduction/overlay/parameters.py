@@ -14,8 +14,8 @@ from pydantic_core import core_schema
 from roamcast.errors import RoamcastError
 from roamcast.node.schema import config
 from roamcast.node.schema.config_types import Keys
-from roamcast.topologies.scenario.errors import from_validation
 from roamcast.topologies.scenario.schema.base import Section, Share
+from roamcast.topologies.scenario.schema_errors import from_validation
 
 NODE = Keys()  # with its defaults
 PROTOCOLS = tuple(name for name in config.keys()["reconcile"].choices if name != "none")

@@ -8,7 +8,9 @@ from roamcast import topologies
 from roamcast.mobility import TraceError
 from roamcast.topologies import Scenario, ScenarioError
 from roamcast.topologies.scenario import study
-from roamcast.topologies.scenario.errors import InputError, describe_key, suggest
+from roamcast.topologies.scenario.errors import suggest
+from roamcast.topologies.scenario.inputs.error import InputError
+from roamcast.topologies.scenario.schema_errors import describe_key
 from tests.support.inputs.scenarios import chain, flow
 
 

@@ -12,7 +12,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.io.options import SECONDS, TableOptions
 from roamcast.mobility.io.tables import dates
 from roamcast.mobility.io.tables.times import DAY, MIN_UNIX_TIME
-from roamcast.topologies.scenario.errors import InputError
+from roamcast.topologies.scenario.inputs.error import InputError
 
 HOUR = SECONDS["h"]
 NIGHT = 3 * HOUR  # beside a movement that comes this near to midnight, a table may have times of two days

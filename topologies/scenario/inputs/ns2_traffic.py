@@ -23,8 +23,9 @@ from typing import Any, NamedTuple
 
 from roamcast.mobility.io.ns2 import tcl
 from roamcast.mobility.io.textfile import TraceError, read_lines
-from roamcast.topologies.scenario.errors import InputError, show
+from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.hosts import Naming
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.schema.workload import MAX_PAYLOAD, MIN_INTERVAL
 
 RANDOM_JITTER = 0.25  # The jitter that, like `random_`, keeps each gap within half an interval of the mean.

@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.topologies.scenario.errors import InputError, show
+from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.hosts import Naming
+from roamcast.topologies.scenario.inputs.error import InputError
 
 _UNITS = {"": 1, "k": 10**3, "M": 10**6, "G": 10**9, "kiB": 2**10, "MiB": 2**20, "GiB": 2**30}
 _TIME = r"\d+\.?\d*(?:[eE][+-]?\d\d?)?"

@@ -34,9 +34,10 @@ from roamcast.mobility.io.tables.containers import Container, check_length, cont
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table
 from roamcast.mobility.io.tables.times import Times, read_moments, takes_dates
 from roamcast.node.schema.strict_parsing import loses_precision
-from roamcast.topologies.scenario.errors import InputError, show
+from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import clock, ns2_traffic, one_messages
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.schema.base import NotNegative, Section
 from roamcast.topologies.scenario.schema.workload import DESTINATION, MAX_PAYLOAD, LogOptions
 from roamcast.util.checksums import stamp

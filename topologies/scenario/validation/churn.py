@@ -4,7 +4,8 @@ import math
 from collections.abc import Iterator
 
 from roamcast.mobility import TraceError
-from roamcast.topologies.scenario.errors import Finding, InputError
+from roamcast.topologies.scenario.errors import Finding
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.churn import Churn
 from roamcast.topologies.scenario.schema.faults import scripted_hosts

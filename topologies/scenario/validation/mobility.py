@@ -8,8 +8,9 @@ from roamcast import mobility
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import unsupported_options
 from roamcast.mobility.models import Model, ParameterError
-from roamcast.topologies.scenario.errors import Finding, InputError, show, suggest
+from roamcast.topologies.scenario.errors import Finding, show, suggest
 from roamcast.topologies.scenario.groups import assign_nodes
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.inputs.traces import read_trace, start_in
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import PluginModel, Static, Trace

@@ -8,7 +8,8 @@ from roamcast.mobility import LinkTable, Movement, TraceError
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
-from roamcast.topologies.scenario.errors import Finding, InputError, format_problem, show
+from roamcast.topologies.scenario.errors import Finding, format_problem, show
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.lint.radio import half_range
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace

@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from roamcast.node.schema.config import keys
-from roamcast.topologies.scenario.errors import Finding, InputError
+from roamcast.topologies.scenario.errors import Finding
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.distributions import bounds, mean
 from roamcast.topologies.scenario.schema.workload import (

@@ -12,9 +12,9 @@ from roamcast.emulation import runner
 from roamcast.emulation.workload import plan
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.scenario.errors import InputError
 from roamcast.topologies.scenario.hosts import Naming
 from roamcast.topologies.scenario.inputs import publications
+from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.schema.workload import LogOptions
 from roamcast.topologies.scenario.summary import log_summary
 

@@ -6,7 +6,7 @@ import pytest
 from pydantic import BaseModel
 
 from roamcast.topologies import Scenario
-from roamcast.topologies.scenario.errors import UNITS
+from roamcast.topologies.scenario.schema_errors import UNITS
 from roamcast.topologies.scenario.study import StudyFile
 
 COMPUTED = {"Run.name", "Run.window", "Hosts.count", "Trace.format", "Workload.kinds", "Workload.subscriptions"}

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.mobility.models import MODELS
-from roamcast.topologies.scenario.errors import describe_key
+from roamcast.topologies.scenario.schema_errors import describe_key
 from tests.support.inputs.scenarios import codes
 
 AREA = {"x": 300, "y": 200}
