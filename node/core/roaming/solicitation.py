@@ -61,7 +61,10 @@ class Solicitor:
         self._solicit(0)
 
     def repeat(self, pause: float) -> None:
-        """Ask once more, unless a search is under way, or the last turn was less than `pause` seconds ago."""
+        """Ask once more, unless a search is under way, or the last turn was less than `pause` seconds ago.
+
+        The pause limits the rate, so the limiter's credit stays for the next search.
+        """
         if self._timer is None and self._env.now() - self._turn_at >= pause and self._take_turn(pause):
             self._endpoint.broadcast(wire.Solicit())
 

@@ -6,9 +6,12 @@ from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from tests.cli.compiler.digests import SMALL, VARIANTS, digest
 
+# Plug-ins are registered when a process starts.
+WITHOUT_PLUGINS = [one for one in VARIANTS if not one.keys() & {"node.parent_selection", "node.broker_selection"}]
+
 
 @pytest.mark.expensive
-@pytest.mark.parametrize("variant", [*VARIANTS, {"node.secret": "emulated"}, {"node.recovery": "combined"}])
+@pytest.mark.parametrize("variant", [*WITHOUT_PLUGINS, {"node.secret": "emulated"}, {"node.recovery": "combined"}])
 def test_records_and_captures_are_those_of_real_decoding(variant, tmp_path, monkeypatch):
     if "node.encryption" in variant:
         pytest.importorskip("cryptography")

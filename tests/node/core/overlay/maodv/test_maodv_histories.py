@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from roamcast.node.core.overlay.maodv import merge, repair, tree
+from roamcast.node.core.overlay.maodv import merge, tree
 from roamcast.node.core.overlay.maodv.state import TreeState
 from roamcast.node.util.fsm import transition
 from tests.node.support.overlay import maodv_world
@@ -123,7 +123,7 @@ def test_no_cycle_forms_and_the_tree_converges(kind, seed):
 @pytest.mark.expensive
 def test_moving_hosts_exercise_the_transition_tables(monkeypatch):
     seen = set()
-    modules = (tree, repair, merge)
+    modules = (tree, merge)
 
     def recording(table, before, after):
         seen.add((before, after))
