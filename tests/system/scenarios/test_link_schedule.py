@@ -92,7 +92,7 @@ def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
     scenario = pair()
     clock = Clock()
     on = {0: True}
-    plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), late=set)
+    plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), churn=SimpleNamespace(late=set()))
     air = PlannedLinks(clock, plan, lambda kind, **fields: None, on.__setitem__)
     air.host_leaves(0)
     if restarts:
