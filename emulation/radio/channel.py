@@ -82,7 +82,7 @@ class DiskChannel(Channel):
         on_air = self._on_air
         busy_since = self._busy_since
         idle_before = now - self._difs + ROUNDING
-        for host in hosts if self._carrier_sense else [sender]:
+        for host in [sender, *receivers]:
             heard = on_air[host]
             if heard.end <= idle_before:
                 busy_since[host] = now
