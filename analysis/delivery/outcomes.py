@@ -13,6 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
+from roamcast.analysis.delivery.addressees import hosts_within_limit
 from roamcast.analysis.delivery.event import (
     Client,
     Event,
@@ -21,7 +22,7 @@ from roamcast.analysis.delivery.event import (
     group_records,
     publication_time,
 )
-from roamcast.analysis.delivery.expected import Subscribers, hosts_within_limit
+from roamcast.analysis.delivery.expected import Subscribers
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
 from roamcast.analysis.delivery.safety import SafetyLog

@@ -61,7 +61,9 @@ class Setting(NamedTuple):
 
     def difference(self, metric: Metric) -> MetricDifference | None:
         """Return the metric's difference from the baseline, if there is one."""
-        for row in self.comparison.rows if self.comparison else ():
+        if not self.comparison:
+            return None
+        for row in self.comparison.rows:
             if row.metric == metric:
                 return row
         return None
