@@ -13,7 +13,6 @@ import numpy as np
 import pyarrow as pa
 
 from roamcast.analysis.definitions.reasons import MAYBE_DELIVERED
-from roamcast.analysis.delivery.addressees import hosts_within_limit
 from roamcast.analysis.delivery.event import (
     Client,
     Event,
@@ -23,6 +22,7 @@ from roamcast.analysis.delivery.event import (
     publication_time,
 )
 from roamcast.analysis.delivery.expected import Subscribers
+from roamcast.analysis.delivery.hop_limit import hosts_within_limit
 from roamcast.analysis.delivery.loss_causes import LossClassifier
 from roamcast.analysis.delivery.misrouting import count_messages, interested_brokers
 from roamcast.analysis.delivery.safety import SafetyLog

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from roamcast.analysis.delivery.addressees import hosts_within_limit
 from roamcast.analysis.delivery.event import PublishedEvent
+from roamcast.analysis.delivery.hop_limit import hosts_within_limit
 from roamcast.analysis.network.reachability import ContactGraph
 from tests.analysis.support.chain import END, associations, chain
 
