@@ -52,10 +52,12 @@ class CoverIndex:
         self._locations[f.hash] = (serial, choice)
         if not choice:
             self._unindexed.add(serial)
+        # Many buckets of a filter have the same bounds, and share one member to save memory.
+        members = {(low, high): (serial, low, high) for low, high in sketch.buckets.values()}
         for bucket in choice:
-            _append(self._wide, bucket, serial, sketch.buckets[bucket])
+            _append(self._wide, bucket, members[sketch.buckets[bucket]])
         for bucket, bounds in sketch.buckets.items():
-            _append(self._narrow, bucket, serial, bounds)
+            _append(self._narrow, bucket, members[bounds])
 
     def discard(self, f: Filter) -> None:
         if f.hash not in self._locations:
@@ -125,8 +127,7 @@ class CoverIndex:
         return found, 6 + scanned // 16 + len(found) // 8
 
 
-def _append(buckets: Buckets, bucket: Hashable, serial: int, bounds: Bounds) -> None:
-    member = serial, bounds[0], bounds[1]
+def _append(buckets: Buckets, bucket: Hashable, member: Member) -> None:
     if bucket in buckets:
         buckets[bucket].append(member)
     else:

@@ -87,6 +87,9 @@ class _Cache(Cache):
         self._published = published
         self._ends = deque([0] * (periods + 1), maxlen=periods + 1)  # how many ids it had seen when each period ended
 
+    def add(self, event: EventId) -> None:
+        """Do nothing, since `events` has the whole workload."""
+
     def end_period(self) -> tuple[bytes, Sample]:
         ends = self._ends
         ends.append(int(self._events.searchsorted(self._published())))

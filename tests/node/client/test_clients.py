@@ -335,9 +335,9 @@ def test_a_subscriber_can_ask_for_earlier_deletions(node):
 @pytest.mark.extended
 def test_a_durable_client_reads_its_own_lag(node):
     with Client(node.socket, catch_up=True) as slow, Client(node.socket) as writer:
-        slow.subscribe("n exists")
+        slow.subscribe('kind = "lagging"')  # or the previous test's last event may be recent enough
         for n in range(8):
-            writer.publish({"n": n}, bytes(100_000))
+            writer.publish({"kind": "lagging", "n": n}, bytes(100_000))
         [lag] = slow.lag()
         assert (lag.publisher, writer.lag()) == (1, [])
         assert lag.events >= 2

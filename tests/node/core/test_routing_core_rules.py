@@ -72,7 +72,7 @@ def test_a_lost_link_is_recorded_before_its_dropped_events_and_reconciled_once_c
     links.send([OLD], event(1))
     core.reconciler.lost.side_effect = lambda link: world.envs[0].record("reconciled")
     core.lost(OLD, "silent")
-    assert calls == [call.reconciler.lost(OLD), call.exchange.lost(OLD)]
+    assert calls == [call.reconciler.lost(OLD), call.exchange.lost(OLD), call.component.link_lost(OLD)]
     assert [record["kind"] for record in world.records[-3:]] == ["link_lost", "event_dropped", "reconciled"]
 
 

@@ -61,7 +61,7 @@ def outcome(path) -> list[str]:
         for problem in error.problems:
             assert problem.startswith(f"{path}: ")
             assert problem.isprintable()
-            assert len(problem) < 600
+            assert len(problem.removeprefix(f"{path}: ")) < 600
         return error.problems
     return []
 

@@ -215,10 +215,10 @@ def test_a_folder_has_one_file_per_host_and_the_sweep_digest_covers_them(tmp_pat
     movement = mobility.read(tmp_path)
     assert movement.names == ["n2", "n10"]
     assert "other than csv skipped (1)" in movement.summary()
-    before = study._digest(str(tmp_path), True)
+    before = study._content_digest(str(tmp_path))
     _file(tmp_path, "t,x,y 0,0,0 9,one,1", "n10.csv")
     study._digest.cache_clear()
-    assert study._digest(str(tmp_path), True) != before
+    assert study._content_digest(str(tmp_path)) != before
     with pytest.raises(TraceError, match='n10.csv:3: found "one"'):
         mobility.read(tmp_path)
     _file(tmp_path, "t,x,y 0,0,0", "n2.txt")

@@ -70,13 +70,19 @@ def test_a_lost_link_is_detected_in_about_three_intervals():
 
 @pytest.mark.expensive
 def test_thirty_percent_loss_does_not_flap():
-    """Six links lose 30 % in each direction for an hour. A timeout after three misses would cause 800 flaps."""
+    """Six links lose 30 % in each direction for an hour. A timeout after three misses would cause 800 flaps.
+
+    Ten misses in a row still end a link, which happens 0.3**10 * 0.7 * 86,400 = 0.36 times on average.
+    """
+    flaps = 0
     for seed in range(6):
         air = Air(seed, loss=0.3)
         pair = hosts(air, 1, 2)
         air.run(3600.0)
-        assert [changes(h) for h in pair] == [[("up", 2, "")], [("up", 1, "")]]
+        flaps += max(len(h.changes) for h in pair) // 2
+        assert [changes(h)[-1] for h in pair] == [("up", 2, ""), ("up", 1, "")]
         assert all(h.changes[0][0] < 15.0 for h in pair)
+    assert flaps <= 1
 
 
 @pytest.mark.parametrize("loss", [0.02, 0.1, 0.3])

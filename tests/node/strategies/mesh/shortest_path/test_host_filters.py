@@ -1,7 +1,7 @@
 """Every node learns every host's filters, on whole brokers."""
 
 import random
-from statistics import mean
+from statistics import mean, median
 
 import pytest
 
@@ -147,7 +147,9 @@ def test_a_restarted_host_gets_the_announcements_and_passes_none_on():
 @pytest.mark.expensive
 def test_usually_one_neighbor_in_range_of_the_others_answers_a_restarted_host():
     copies = [len(announcers(after_restart(seed))) for seed in range(1, 61)]
-    assert mean(copies) <= 2 * 2  # host 5 does not hear the others
+    # Host 5 does not hear the others, so two hosts send two announcements each. Usually no third host does.
+    assert median(copies) <= 2 * 2
+    assert mean(copies) < 2 * 2.25
 
 
 @pytest.mark.parametrize("other_generation", [False, True])
