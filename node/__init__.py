@@ -11,4 +11,4 @@ docs/development/design.md lists the folders, and traces an event and a repair t
 "jaeger-self-managing-thesis" refer to docs/reference/papers.md.
 """
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
