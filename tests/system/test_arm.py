@@ -11,7 +11,7 @@ import tomli_w
 
 from roamcast.node.client import Client
 from roamcast.node.host.keys import keyfile, roster
-from tests.node.support.host.field_hosts import PATIENCE, ROOT, environment, own_port, received, serves, until
+from tests.node.support.host.field_hosts import PATIENCE, environment, own_port, received, serves, until
 from tests.support.machines import arm_python
 from tests.support.real_time import safety
 
@@ -71,7 +71,7 @@ class Pair:
 def test_the_tests_of_the_wire_format_and_of_the_system_calls_pass(pythons):
     tests = ["tests/node/wire", "tests/node/host/test_reactor.py", "tests/node/host/test_sqlite_storage.py"]
     options = ["-p", "no:cacheprovider", "--assert=plain"]
-    subprocess.run([pythons / "python-test", "-m", "pytest", *options, *tests], cwd=ROOT, check=True)
+    subprocess.run([pythons / "python-test", "-m", "pytest", *options, *tests], cwd=pythons / "tree", check=True)
 
 
 @pytest.mark.real_time

@@ -3,7 +3,7 @@
 To run any of the node's tests there:
 
     PYTHONPATH=src .venv/bin/python -m tests.support.machines.arm_python armhf FOLDER
-    FOLDER/python-test -m pytest tests/node/layers/durable
+    cd FOLDER/tree && ../python-test -m pytest tests/node/layers/durable
 """
 
 import os
@@ -18,6 +18,7 @@ from pathlib import Path
 from roamcast.cli.bootstrap import pip
 from roamcast.cli.commands.fleet import DEBIAN_ARCHITECTURES
 from roamcast.field.fleet import device_package, wheelhouse
+from tests.support import device_python
 from tests.support.machines import debian_root
 from tests.support.machines.mounts import ROOT
 
@@ -31,22 +32,26 @@ def create(folder: Path, architecture: str) -> None:
     """Write three commands into `folder`, which start Python with different packages.
 
     `python-base` has the base install, `python-extras` all that a fleet's device has, and `python-test` pytest too.
+    That one uses `tree`, a copy of the checkout in which the simulator also runs on a device's Python.
     """
     root = folder / "root"
     platform = wheelhouse.Platform(DEBIAN_ARCHITECTURES[architecture], device_package.PYTHON)
-    packages = ["python3", *(["python3-cryptography"] if architecture == "armhf" else [])]
-    debian_root.extract(root, 13, architecture, packages)
+    debs = ["python3", *(["python3-cryptography"] if architecture == "armhf" else [])]
+    debian_root.extract(root, 13, architecture, debs)
     _install_wheels(folder, platform)
     program, *options = EMULATORS[architecture]
     emulator = shlex.join([shutil.which(program), *options, "-L", str(root)])  # some tests change PATH
-    path = [ROOT / "src", ROOT]
+    device_python.make_tree(folder / "tree")
+    packages = []
     additions = {
         "base": [folder / "base"],
         "extras": [folder / "extras", root / "usr/lib/python3/dist-packages"],
         "test": [folder / "test"],
     }
     for name, folders in additions.items():
-        path += folders
+        packages += folders
+        checkout = folder / "tree" if name == "test" else ROOT
+        path = [checkout / "src", checkout, *packages]
         command = folder / f"python-{name}"
         # With -0, this script is `sys.executable`, so that Python's child processes are emulated too.
         command.write_text(
