@@ -59,7 +59,7 @@ def python(tmp_path) -> Path:
 
 
 @pytest.mark.expensive
-def test_the_main_job_works_with_the_lowest_versions(python, tmp_path):
+def test_the_main_job_works_with_the_lowest_versions(python, tmp_path, tmp_path_factory):
     def run(*arguments: object) -> str:
         variables = os.environ | {"PYTHONPATH": str(ROOT / "src")}
         done = subprocess.run(
@@ -68,7 +68,8 @@ def test_the_main_job_works_with_the_lowest_versions(python, tmp_path):
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    run("-m", "pytest", "-m", "", f"--basetemp={tmp_path / 't'}", *(ROOT / test for test in TESTS))
+    folder = tmp_path_factory.mktemp("low")  # a short name, for the paths of sockets
+    run("-m", "pytest", "-m", "", f"--basetemp={folder}", *(ROOT / test for test in TESTS))
     (tmp_path / "study.toml").write_text(STUDY)
     run("-m", "roamcast.cli", "sweep", "study.toml", "--out", "study")
     assert run("-m", "roamcast.cli", "sql", "study", "SELECT count(*) FROM runs").split()[-1] == "4"
