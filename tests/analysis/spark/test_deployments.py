@@ -17,7 +17,8 @@ from tests.support.inputs.study import BASE, write_study
 
 pytestmark = pytest.mark.expensive
 
-SCENARIO = BASE + "[churn]\nuptime = 15\ndowntime = 2\n"
+# The short range splits the network, so that there are losses to query.
+SCENARIO = BASE.replace("range = 80", "range = 45") + "[churn]\nuptime = 15\ndowntime = 2\n"
 COUNT = "SELECT count(*) AS pairs FROM outcomes JOIN runs USING (run_id)"
 # Analyses the run twice: in one task, and with the plan for large runs.
 PROGRAM = f"""
