@@ -86,10 +86,9 @@ def _part_by_cause(wait: Wait, evidence: Evidence) -> str | None:
             return "return"
     if wait.reason in _PART_BY_REASON:
         return _PART_BY_REASON[wait.reason]
-    if wait.reason == "no_end_to_end_path" and wait.connected:  # One of the path's links was one-way.
-        return "routes"
     if wait.reason == "no_end_to_end_path":
-        return "carrying"
+        has_one_way_link = wait.connected
+        return "routes" if has_one_way_link else "carrying"
     if wait.in_time and _is_congested(wait, evidence):
         return "congestion"
     return None

@@ -8,7 +8,18 @@ from typing import Any
 from roamcast.node.schema import config
 from roamcast.topologies.scenario.file_names import NO_CHURN
 
-_VARIANTS = ("preset", "reconcile", "recovery", "carry", "optimize")  # keys of [node], named unless at their default
+# These keys of [node] are named unless they have their default, or the preset's.
+_VARIANTS = (
+    "preset",
+    "parent_selection",
+    "reconcile",
+    "handoff_protocol",
+    "broker_selection",
+    "cache_eviction",
+    "recovery",
+    "carry",
+    "optimize",
+)
 _SWITCHES = {"repair": "repair", "handoff": "handoff", "backfill_window": "backfill"}  # named if false or 0
 _TABLE_PAYLOAD = re.compile(r"workload\.(flows|publish)(\[\d+\])?\.payload(\.\w+)?")
 
@@ -28,11 +39,11 @@ def _protocol(keys: Mapping[str, Any]) -> Iterator[str]:
 def _node_choices(keys: Mapping[str, Any]) -> Iterator[str]:
     strategy = keys["node.strategy"]
     yield f"strategy {strategy}" + (" (the tree alone)" if strategy == "subscription" else "")
-    defaults = config.defaults()
+    preset = config.preset_defaults({"preset": keys.get("node.preset")})
+    defaults = {**config.defaults(), **preset}
     for name in _VARIANTS:
         if (choice := keys.get(f"node.{name}", defaults[name])) != defaults[name]:
             yield f"{name} {choice}"
-    preset = config.preset_defaults({"preset": keys.get("node.preset")})
     for name, mechanism in _SWITCHES.items():
         if not keys.get(f"node.{name}", True) and name not in preset:
             yield f"no {mechanism}"

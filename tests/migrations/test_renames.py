@@ -73,7 +73,7 @@ def test_a_current_run_needs_no_upgrade():
 def test_only_the_scenario_of_an_earlier_run_may_have_old_keys(tmp_path, marker):
     file = tmp_path / "scenario.toml"
     file.write_text('base = "chain-5"\nrun.capture_most = 2048\nnode.replay_window = 7\n')
-    with pytest.raises(ScenarioError, match="replay_window"):
+    with pytest.raises(ScenarioError, match='replay_window: .* now called "backfill_window"'):
         topologies.load(file)
     (tmp_path / marker).write_text('{"roamcast": "0.3.0"}')
     scenario = topologies.load(file)

@@ -8,6 +8,7 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
+from roamcast.migrations.renames import successor_of_setting
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
 from roamcast.topologies.scenario.errors import (
@@ -159,6 +160,8 @@ def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str
     model = _model_at(location[:-1], schema)
     if len(location) == 1 and (qualified := _qualified_keys(location[0], schema)):
         return did_you_mean(*qualified)
+    if len(location) > 1 and (successor := successor_of_setting(str(location[-2]), str(location[-1]))):
+        return f'it is now called "{successor}"'
     is_own_table = (location[0], len(location)) in (("groups", 3), ("hosts", 4))  # [groups.NAME] or [hosts.N]
     if is_own_table and (qualified := _qualified_keys(location[-1], model)):
         return did_you_mean(*qualified)

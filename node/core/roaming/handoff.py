@@ -263,8 +263,8 @@ class Handoffs:
         if not paths:
             handoff.flooded = True
             self._flood(message, None, is_nearby=is_first and bool(handoff.transfers))
-        if is_first and not paths:
-            self._await_search(handoff)
+            if is_first:
+                self._await_search(handoff)
         for path in paths:
             self._forward_stop(message._replace(tree_path=path), 0)
 

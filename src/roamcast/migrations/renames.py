@@ -125,3 +125,11 @@ RENAMES = {
         choices={"mobility.model": {"outside": "plugin"}},
     ),
 }
+
+
+def successor_of_setting(table: str, key: str) -> str | None:
+    """Return today's name of a key of a scenario's table, or None if no release has renamed it."""
+    for renames in RENAMES.values():
+        if successor := renames.settings.get(table, {}).get(key):
+            return successor
+    return None

@@ -37,3 +37,15 @@ def test_the_more_specific_key_decides(keys, label):
 )
 def test_the_general_payload_is_named_only_if_events_have_it(keys, labels):
     assert setup_labels({"workload.payload": 512} | keys) == labels
+
+
+@pytest.mark.parametrize(
+    ("keys", "label"),
+    [
+        ({"node.handoff_protocol": "my_jedi"}, "strategy adaptive, handoff_protocol my_jedi"),
+        ({"node.parent_selection": "nearest"}, "strategy adaptive, parent_selection nearest"),
+        ({"node.parent_selection": "nearest", "node.preset": "published"}, "strategy adaptive, preset published"),
+    ],
+)
+def test_a_part_is_named_unless_the_preset_has_chosen_it(keys, label):
+    assert setup_labels({"node.strategy": "adaptive"} | keys) == [label]

@@ -12,7 +12,7 @@ from tests.support.machines import debian_root
 
 PACKAGES = (
     *"python3 systemd openssh-server sudo iproute2 procps iw rfkill gpsd gpsd-clients".split(),
-    *"mosquitto mosquitto-clients network-manager wpasupplicant dbus wireless-regdb".split(),
+    *"mosquitto mosquitto-clients network-manager wpasupplicant dbus wireless-regdb nftables".split(),
 )
 
 
