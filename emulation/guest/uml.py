@@ -32,8 +32,14 @@ DISK_SPACE = 1_300_000_000  # bytes, during the build
 EFFORT = "about 9 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
 OBJECTS = 810  # files that the compiler produces, roughly
-# The kernel's only source of entropy becomes a constant, so that runs can be repeated.
-ENTROPY = "arch/um/os-Linux/util.c", "return getrandom(buf, len, flags);", "memset(buf, 0, len); return len;"
+# Each edit of the source has a file, a text and its replacement.
+EDITS = (
+    # The kernel's only source of entropy becomes a constant, so that runs can be repeated.
+    ("arch/um/os-Linux/util.c", "return getrandom(buf, len, flags);", "memset(buf, 0, len); return len;"),
+    # The host restores a process's vector registers only as a whole. With Intel's AMX, they take 11,008 bytes.
+    ("arch/x86/um/user-offsets.c", "HOST_FP_SIZE, 2696", "HOST_FP_SIZE, 12288"),
+)
+STACK_ORDER = 4  # A kernel stack has 2**4 pages, because it holds several copies of those registers.
 # Everything else is off (`allnoconfig`).
 OPTIONS = {
     "machine": "64BIT GENERIC_CPU UML_TIME_TRAVEL_SUPPORT HIGH_RES_TIMERS NO_HZ_IDLE CC_OPTIMIZE_FOR_SIZE NULL_CHAN "
@@ -53,7 +59,7 @@ OPTIONS = {
     "WPA": "CRYPTO_AES CRYPTO_CCM CRYPTO_GCM CRYPTO_CMAC CRYPTO_LIB_ARC4 CRYPTO_MANAGER_DISABLE_TESTS",
     "real devices": "UML_NET UML_NET_VECTOR",  # only through the descriptors on the kernel's command line
 }
-RECIPE = repr((SERIES, OPTIONS, ENTROPY))
+RECIPE = repr((SERIES, OPTIONS, EDITS, STACK_ORDER))
 
 
 def downloads() -> list[packages.Package]:
@@ -112,9 +118,10 @@ def _unpack(source: Path, tree: Path, step: Step) -> None:
 
 
 def _configure(tree: Path) -> None:
-    name, old, new = ENTROPY
-    (tree / name).write_text((tree / name).read_text().replace(old, new))
+    for name, old, new in EDITS:
+        (tree / name).write_text((tree / name).read_text().replace(old, new))
     wanted = [f"CONFIG_{option}=y" for group in OPTIONS.values() for option in group.split()]
+    wanted.append(f"CONFIG_KERNEL_STACK_ORDER={STACK_ORDER}")
     (tree / "wanted.config").write_text("\n".join(wanted) + "\n")
     list(make(tree, "KCONFIG_ALLCONFIG=wanted.config", "allnoconfig"))
     if missing := sorted(set(wanted) - set((tree / ".config").read_text().splitlines())):

@@ -17,6 +17,7 @@ from scipy.sparse.csgraph import connected_components
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.emulation.worlds.mininet import installation
 from tests.field.hardware_in_the_loop import on_stock_kernel
 from tests.support import access_points, pages, roaming_device, runs
 from tests.support.command import here
@@ -75,13 +76,17 @@ def disk(tmp_path_factory) -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def prepared(disk) -> Iterator[VirtualMachine]:
-    """A machine after the guide's first two commands: `doctor`, and the apt command that it prints."""
+    """A machine after `doctor`, the apt command that it prints, and the packages of `setup mininet`.
+
+    That command itself takes ten minutes under emulation, so only the test of Vagrant's steps runs it.
+    """
     with virtual_machine.boot(disk) as machine:
         advice = machine.run("./roamcast doctor")
         assert "hwsim (with sudo): ready" in advice
         assert "guest" not in advice
         [install] = re.findall(r"sudo apt .*", advice)
-        machine.run(install, typed="y\n")
+        packages = {**installation.DEBIAN_PACKAGES, **installation.ACCESS_POINT_PACKAGES}
+        machine.run(" ".join([install, *packages.values()]), typed="y\n")
         yield machine
 
 

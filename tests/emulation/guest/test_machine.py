@@ -106,8 +106,8 @@ def test_a_build_resumes_with_its_progress_and_refuses_a_kernel_that_lacks_an_op
 
     monkeypatch.setattr(uml, "make", make)
     monkeypatch.setattr(uml, "OBJECTS", 4)
-    name, random, constant = uml.ENTROPY
-    for file, text in {name: random, "done.o": "", "linux": "kernel"}.items():
+    originals = {name: old for name, old, _ in uml.EDITS}
+    for file, text in {**originals, "done.o": "", "linux": "kernel"}.items():
         (tmp_path / "source" / file).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "source" / file).write_text(text)
     steps = []
@@ -117,4 +117,5 @@ def test_a_build_resumes_with_its_progress_and_refuses_a_kernel_that_lacks_an_op
     lost = "\n"
     uml.build([], tmp_path, tmp_path, lambda *step: steps.append(step))
     assert steps == [("configuring", 0), ("compiling", 0.5), ("compiling", 0.5)]
-    assert [(tmp_path / file).read_text() for file in ("linux", f"source/{name}")] == ["kernel", constant]
+    assert (tmp_path / "linux").read_text() == "kernel"
+    assert [(tmp_path / "source" / name).read_text() for name in originals] == [new for _, _, new in uml.EDITS]

@@ -71,8 +71,9 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     for name, value in {"TOOLS": {}, "downloads": list, "DISK_SPACE": 0}.items():
         monkeypatch.setattr(uml, name, value)
     tree = cache.folder().with_suffix(".unfinished") / "source"
-    (tree / uml.ENTROPY[0]).parent.mkdir(parents=True)
-    (tree / uml.ENTROPY[0]).touch()
+    for name, _, _ in uml.EDITS:
+        (tree / name).parent.mkdir(parents=True)
+        (tree / name).touch()
     (tree / "Makefile").write_text("allnoconfig:\n\tcp wanted.config .config\nlinux: part\n\tcp part linux\n")
     assert "No rule to make target 'part'" in refused("guest", "build")
     assert "`roamcast guest build`" in refused("guest", "run", "true")
@@ -174,7 +175,7 @@ def test_a_build_accepts_a_tarball_of_the_tested_series_only(refused, monkeypatc
     Path("Makefile").write_text("allnoconfig:\n\tcp wanted.config .config\nlinux:\n\ttouch linux\n")
     for version in ("6.12.1", "6.1.200"):
         with tarfile.open(f"linux-{version}.tar.gz", "w:gz") as tarball:
-            for name in ("Makefile", uml.ENTROPY[0]):
+            for name in ("Makefile", *(edit[0] for edit in uml.EDITS)):
                 tarball.add("Makefile", f"linux-{version}/{name}")
     assert "no source tarball of Linux 6.1" in refused("guest", "build", "--source", "linux-6.12.1.tar.gz")
     assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0
