@@ -185,13 +185,13 @@ def test_a_real_client_roams_and_crashes_behind_a_cable_and_behind_a_radio(minin
         roaming_device.check(machine.fetch(f"runs/{name}", tmp_path))
 
 
-@pytest.mark.parametrize(("program", "package"), [("iwconfig", "wireless-tools"), ("hostapd", "hostapd")])
-def test_a_program_that_access_points_lack_is_named_before_the_run(mininet, machine, program, package):
+@pytest.mark.parametrize("program", ["iwconfig", "hostapd"])
+def test_a_program_that_access_points_lack_is_named_before_the_run(mininet, machine, program):
     machine.run(f"sudo mv /usr/sbin/{program} /tmp")
     done = machine.attempt("sudo ./roamcast run access-points --allow-commands")
     machine.run(f"sudo mv /tmp/{program} /usr/sbin")
     assert done.returncode == 2
-    assert done.stdout.endswith(f"needs {program}; on Debian or Ubuntu: sudo apt install {package}\n")
+    assert done.stdout.endswith(f"needs {program}; run `roamcast setup mininet`\n")
     assert machine.run("find . -path './runs/*'") == ""
 
 
