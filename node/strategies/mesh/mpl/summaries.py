@@ -4,8 +4,8 @@ A beacon's summary lists all events of the last few seconds, so it also shows wh
 is a summary outside the beacons, and lists only events that a neighbor probably lacks.
 
 A summary lists every event that its sender has received within its span. If the tags do not all fit, the span is
-shortened, so a neighbor can rely on an absence. Only events that are still stored are offered, and an overheard offer
-cancels this node's own.
+shortened, so a neighbor can rely on an absence. Only events that are still repairable are offered, and an overheard
+offer cancels this node's own.
 
 At high rates of events, the beacons' summaries and the offers after an outage each keep to an allowance.
 """
@@ -154,7 +154,7 @@ class Summaries:
         older = entries[len(recent) :]
         since = older[0].received_at if older else max(self._wanted_since, now - self.window)
         samples = self._env.random.sample(older, min(len(older), OLDER_SAMPLES))
-        return self._summary(age_of(since, now), [*recent, *filter(self._is_stored, samples)])
+        return self._summary(age_of(since, now), [*recent, *filter(self.is_repairable, samples)])
 
     def received(self, span: float, tags: Sequence[Tag], reaches_all: Callable[[], bool]) -> None:
         """Offer the events that a neighbor's summary lacks. A `span` of 0 marks an offer.
@@ -207,7 +207,7 @@ class Summaries:
     def offer(self, entries: Iterable[Entry]) -> None:
         """Offer these events soon, unless a neighbor does so first."""
         for entry in entries:
-            if len(self._offers) < MAX_ENTRIES and self._is_stored(entry):
+            if len(self._offers) < MAX_ENTRIES and self.is_repairable(entry):
                 self._offers[entry.tag] = entry
         self._schedule()
 
@@ -221,8 +221,16 @@ class Summaries:
             self._outage_start = min(self._outage_start, entry.published_at - age)
             self._schedule()
 
-    def _is_stored(self, entry: Entry) -> bool:
-        return self._store.get(entry.id) is not None
+    def is_repairable(self, entry: Entry) -> bool:
+        """Return whether an event is stored, and within its lifetime or else the window.
+
+        Other protocols may store it for longer. If that counted, each restarted host would fetch the event and keep it
+        anew, and old events would circulate for ever.
+        """
+        stored = self._store.get(entry.id)
+        if stored is None:
+            return False
+        return self._env.now() - stored.published_at <= (self._store.lifetime(stored.event) or self.window)
 
     def _schedule(self) -> None:
         if not self._scheduled:
@@ -257,7 +265,7 @@ class Summaries:
         self._outage_start = math.inf
         while waiting and len(self._offers) < MAX_TAGS:
             entry = waiting.pop(next(iter(waiting)))
-            if self._is_stored(entry):
+            if self.is_repairable(entry):
                 self._offers[entry.tag] = entry
 
     def _request_soon(self, action: Callable[[], None]) -> None:

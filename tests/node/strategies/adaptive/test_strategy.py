@@ -161,6 +161,26 @@ def test_an_overtaken_event_that_looks_fresh_is_delivered_after_a_restart_only_i
     assert network.delivered[1] == [0, 2, 1]
 
 
+@pytest.mark.parametrize(("pause", "receivers"), [(1, [0, 1, 2]), (10, [0, 1])])
+def test_a_late_arrival_does_not_prolong_the_window_of_an_event(pause, receivers):
+    """If it did, restarted hosts would keep old events in circulation for ever."""
+    network = AdaptiveChain(3, backfill_window=20)
+    leave_tree(network.brokers[0])
+    network.run(5)
+    network.unlink(0, 1)
+    network.unlink(1, 2)
+    network.run(10)
+    network.publish(0)
+    network.run(8)
+    network.link(0, 1)
+    network.run(4)
+    network.unlink(0, 1)
+    network.run(pause)
+    network.link(1, 2)
+    network.run(15)
+    assert [host for host, numbers in network.delivered.items() if numbers] == receivers
+
+
 def test_a_subscription_keeps_its_start_when_its_node_leaves_the_tree():
     network = AdaptiveChain(2)
     network.unlink(0, 1)
