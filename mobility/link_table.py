@@ -48,13 +48,6 @@ class LinkTable:
         """The distinct delivery ratios, in ascending order."""
         return list(np.unique(self.rows["ratio"][np.isfinite(self.rows["ratio"])]).tolist())
 
-    @property
-    def is_symmetric(self) -> bool:
-        """Whether both directions of every link have the same rows."""
-        mirrored = self.rows.copy()
-        mirrored["sender"], mirrored["receiver"] = self.rows["receiver"], self.rows["sender"]
-        return bool(LinkTable(mirrored).rows.tobytes() == self.rows.tobytes())
-
     def summary(self) -> str:
         """Return a phrase on the number of links, their values and their times."""
         count = len(np.unique(_link_keys(self.rows)))

@@ -21,9 +21,9 @@ AGENT = "field/fleet/device/agent/"
 # Prints the files that a user's script and Roamcast's driver load into Mininet-WiFi's interpreter.
 LOADED_BY_MININET = """
 import sys, roamcast.mininet
-modules = [roamcast.mininet._load(name) for name in ("driver", "installation", "lazy_imports")]
+modules = [roamcast.mininet._load(name) for name in ("driver", "installation")]
 modules += [module for name, module in sys.modules.items() if name.startswith("roamcast")]
-print(*(module.__file__ for module in modules), sep="\\n")
+print(*(module.__file__ for module in modules if hasattr(module, "__file__")), sep="\\n")
 """
 
 

@@ -44,7 +44,7 @@ def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
             "frames of all stations together, even of those out of each other's range: delivery and latency may differ "
             "from those of real radios"
         )
-        hint = "repeat the run in the world hwsim, where a station waits only for those that it can hear"
+        hint = "repeat the run with this release, in which a station waits only for those that it can hear"
         yield Diagnostic("shared-queue", "", message, hint)
 
 

@@ -17,7 +17,8 @@ from benchmarks import measured
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.network import access_points
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.emulation.worlds.mininet.traffic import FCS_BYTES, PHY
+from roamcast.emulation.worlds.hwsim.frames import CHECK_BYTES
+from roamcast.node.schema.ieee80211 import STANDARDS
 from tests.support.access_points import BEACON_INTERVAL, BROKERS, CLIENTS
 from tests.support.guest import ROOT, roamcast
 
@@ -49,7 +50,8 @@ def beacon_share(result: RunResult) -> float:
     fields = [f"-e{name}" for name in ("frame.len", "radiotap.length", "radiotap.datarate")]
     command = ["tshark", "-r", str(capture), "-c100", "-Ywlan.fc.type_subtype == 8", "-Tfields", *fields]
     length, header, rate = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()[:3]
-    return len(BROKERS) * PHY.frame_time(int(length) - int(header) + FCS_BYTES, float(rate) * 1e6) / BEACON_INTERVAL
+    airtime = STANDARDS["802.11g"].frame_time(int(length) - int(header) + CHECK_BYTES, float(rate) * 1e6)
+    return len(BROKERS) * airtime / BEACON_INTERVAL
 
 
 def spread(values: list[float], digits: int, unit: str) -> str:

@@ -190,7 +190,6 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
         for line in (
             *movement,
             *summary.link_file_summary(scenario),
-            *summary.wmediumd_approximations(scenario),
             *summary.traffic_file_summary(scenario),
             *summary.unmeasured_flow_events(scenario),
             *summary.churn_trace_summary(scenario),

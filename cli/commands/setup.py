@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcast.cli.bootstrap import debian
 from roamcast.cli.commands import doctor, guest
@@ -16,9 +16,6 @@ from roamcast.cli.console import info
 from roamcast.cli.errors import INVALID, UserError
 from roamcast.util import sudo, user_cache
 from roamcast.util.operating_system import require_linux
-
-if TYPE_CHECKING:
-    from roamcast.emulation.worlds.mininet.installation import Source
 
 HELP = "install Mininet-WiFi and all that it needs, and try it"
 # The outer stations are out of each other's range, so the events need the one between them.
@@ -34,7 +31,6 @@ workload.publish = [{ hosts = [0], at = 4, until = 6.9, every = 0.5, event = { k
 class Arguments(argparse.Namespace):
     world: str
     mininet_wifi: Path | None
-    wmediumd: Path | None
     linux: Path | None
 
 
@@ -42,7 +38,7 @@ class Plan(NamedTuple):
     """What is missing."""
 
     packages: list[str]  # of Debian
-    sources: dict[Source, Path | None]  # with the user's local copies
+    fetches: bool  # Mininet-WiFi itself
     builds_guest: bool
     needs_sudo: bool  # for each run, because it uses this kernel's radios
 
@@ -52,8 +48,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "The results stay in ~/.cache/roamcast, for all checkouts. After an interruption, repeat the command."
     )
     parser.add_argument("world", choices=("mininet",), metavar="WORLD", help="the world to set up: mininet")
-    for name in ("mininet-wifi", "wmediumd"):
-        parser.add_argument(f"--{name}", type=Path, metavar="DIR", help=f"a git clone of {name} (default: download it)")
+    parser.add_argument(
+        "--mininet-wifi", type=Path, metavar="DIR", help="a git clone of Mininet-WiFi (default: download it)"
+    )
     parser.add_argument(
         "--linux", type=Path, metavar="FILE", help="a source tarball of Linux 6.1, for the guest (default: download it)"
     )
@@ -65,13 +62,13 @@ def run(args: Arguments) -> int:
     from roamcast.emulation.worlds.mininet import installation, sources
 
     plan = _make_plan(args)
-    _announce(plan, args.linux)
+    _announce(plan, args)
     if plan.packages:
         info("installing Debian's packages ...")
         debian.install(plan.packages)
-    for source, copy in plan.sources.items():
-        info(f"installing {source.name} ...")
-        sources.install(source, copy)
+    if plan.fetches:
+        info("installing Mininet-WiFi ...")
+        sources.install(args.mininet_wifi)
     if problems := installation.missing():
         raise UserError("\n".join(problems))
     if plan.builds_guest:
@@ -91,11 +88,9 @@ def _make_plan(args: Arguments) -> Plan:
     from roamcast.emulation.linux import programs
     from roamcast.emulation.worlds.mininet import installation, sources
 
-    copies = {installation.MININET_WIFI: args.mininet_wifi, installation.WMEDIUMD: args.wmediumd}
-    for source, copy in copies.items():
-        if copy is not None:
-            sources.check_copy(source, copy)
-    needed = {source: copies[source] for source in installation.unusable_sources()}
+    if args.mininet_wifi is not None:
+        sources.check_copy(args.mininet_wifi)
+    fetches = installation.needs_source()
 
     is_root = os.geteuid() == 0
     may_be_root = is_root or shutil.which("sudo") is not None
@@ -105,10 +100,12 @@ def _make_plan(args: Arguments) -> Plan:
     wanted = {
         **installation.DEBIAN_PACKAGES,
         **installation.ACCESS_POINT_PACKAGES,
+        **installation.OPTIONAL_PACKAGES,
         **(uml.TOOLS if builds_guest else {}),
     }
     packages = [package for program, package in wanted.items() if programs.which(program) is None]
-    packages += [package for source in needed for package in sources.DEBIAN_PACKAGES[source.name].split()]
+    if fetches:
+        packages += sources.DEBIAN_PACKAGES
     if builds_guest:
         if problems := [*cache.obstacles(), *(uml.missing_source(args.linux) if args.linux else ())]:
             raise UserError("\n".join(problems))
@@ -122,19 +119,20 @@ def _make_plan(args: Arguments) -> Plan:
             "Mininet-WiFi needs packages, and this machine has no sudo; run this as root, and repeat the set-up: "
             f"apt-get update && apt-get install --no-install-recommends {' '.join(packages)}"
         )
-    return Plan(packages, needed, builds_guest, needs_sudo=not uses_guest and not is_root)
+    return Plan(packages, fetches, builds_guest, needs_sudo=not uses_guest and not is_root)
 
 
-def _announce(plan: Plan, linux: Path | None) -> None:
+def _announce(plan: Plan, args: Arguments) -> None:
     from roamcast.emulation.guest import uml
+    from roamcast.emulation.worlds.mininet.installation import COMMIT, URL
 
     steps = []
     if plan.packages:
         steps.append(f"install Debian's packages, as root: {' '.join(plan.packages)}")
-    for source, copy in plan.sources.items():
-        steps.append(f"fetch {source.name} at commit {source.commit[:9]} from {copy or source.url}")
+    if plan.fetches:
+        steps.append(f"fetch Mininet-WiFi at commit {COMMIT[:9]} from {args.mininet_wifi or URL}")
     if plan.builds_guest:
-        origin = linux or "Debian's source"
+        origin = args.linux or "Debian's source"
         steps.append(f"build the guest, a Linux kernel with virtual radios, from {origin}: {uml.EFFORT}")
     steps.append("try a short run" + (", with sudo, which this kernel's radios need" if plan.needs_sudo else ""))
     print(f"Setting up Mininet-WiFi in {user_cache.folder()}:")

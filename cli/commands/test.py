@@ -34,12 +34,12 @@ DEBIAN_PACKAGES = {
     "qemu-aarch64": "qemu-user",
     "qemu-arm": "qemu-user",
     "qemu-system-x86_64": "qemu-system-x86",
-    "iwconfig": "wireless-tools",
+    "wpa_supplicant": "wpasupplicant",
     "mke2fs": "e2fsprogs",
     "ssh": "openssh-client",
 }  # where the name differs from the program's
 WIFI_PROGRAMS = (
-    *("ip", "iw", "ping", "brctl", "hostapd", "iwconfig", "batctl"),
+    *("ip", "iw", "ping", "brctl", "hostapd", "wpa_supplicant", "batctl"),
     *("qemu-system-x86_64", "mmdebstrap", "mke2fs", "ssh"),  # for the stock kernel
 )
 EXTENDED_PROGRAMS = (

@@ -5,7 +5,7 @@ Senders stamp the start of a frame and receivers its end. Link-layer retries are
 """
 
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from pathlib import Path
 from typing import Final
@@ -80,18 +80,22 @@ class Captures:
     def __init__(
         self,
         folder: Path,
-        hosts: int,
+        hosts: int | Sequence[int],
         epoch: float,
         encode: Callable[[Frame], bytes],
         link_type: int = ETHERNET,
         max_bytes: int | None = None,
     ) -> None:
-        """Create the files. `epoch` is the Unix time of run time 0, and `max_bytes` limits each file."""
+        """Create the files. `epoch` is the Unix time of run time 0, and `max_bytes` limits each file.
+
+        `hosts` is their number, or the ids of some. The methods then take a host's position in that list.
+        """
+        ids = list(range(hosts) if isinstance(hosts, int) else hosts)
         head = file_header(link_type)
         suffix = AIR if link_type == RADIOTAP else ".pcap"
-        self._files = [AppendOnlyFile(folder / f"{host}{suffix}", head, max_bytes) for host in range(hosts)]
+        self._files = [AppendOnlyFile(folder / f"{host}{suffix}", head, max_bytes) for host in ids]
         self._buffers = [file.buffer for file in self._files]  # appended to directly, for speed
-        self._max_buffered = min(MAX_BUFFERED, MAX_BUFFERED_PER_HOST * hosts)
+        self._max_buffered = min(MAX_BUFFERED, MAX_BUFFERED_PER_HOST * len(ids))
         self._buffered = 0  # bytes
         self._encode = encode
         self._epoch_ns = round(epoch * 1e9)

@@ -21,6 +21,7 @@ class Frame:
         "on_give_up",
         "payload",
         "queued",
+        "rates",
         "sender",
         "tries",
     )
@@ -32,6 +33,7 @@ class Frame:
         self.payload = payload
         self.queued = 0.0  # s, when the radio accepted the frame
         self.bitrate = 0.0  # bit/s of the latest attempt
+        self.rates: tuple[float, ...] = ()  # bit/s of each possible attempt, if the sender has chosen them
         self.tries = 0
         self.acknowledged = False
         self.arrived = False  # a retry after a lost acknowledgement is not handed up again

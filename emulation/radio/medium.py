@@ -1,4 +1,4 @@
-"""The shared radio medium of the worlds sim, netns and hwsim: IEEE 802.11 in ad hoc mode.
+"""The shared radio medium of all worlds: IEEE 802.11.
 
 A frame occupies the channel around its sender for its airtime. A sender waits until the channel is idle and then backs
 off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go out once at the base
@@ -215,6 +215,17 @@ class Medium:
             self._channel.busy_time.switch_on(host, self._now())
             self.neighborhood.up(host)
 
+    def set_links(self, rows: Iterable[tuple[int, int, float, float]]) -> None:
+        """Apply rows of a link table now: sender, receiver, delivery ratio and path loss (dB), either of them NaN."""
+        self._lossless = False
+        self.neighborhood.set_links(rows)
+
+    def follow(self, movement: Movement) -> None:
+        """Replace the hosts' movement from now on."""
+        if isinstance(self._propagation, LogDistance):
+            self._propagation.follow(movement.trajectories)
+        self.neighborhood.follow(movement)
+
     def power(self, sender: int, receiver: int) -> float:
         """Return the power (dBm) with which a receiver hears a sender now."""
         return self._propagation.power(sender, receiver, self._now())
@@ -303,7 +314,13 @@ class Medium:
         host = radio.host
         to = frame.destination
         size = len(frame.payload)
-        rate = frame.bitrate = self._base_rate if to is None else self._channel.unicast_rate(host, to, frame.tries, now)
+        if frame.rates:
+            rate = frame.rates[frame.tries]
+        elif to is None:
+            rate = self._base_rate
+        else:
+            rate = self._channel.unicast_rate(host, to, frame.tries, now)
+        frame.bitrate = rate
         frame.tries += 1
         airtime = self._airtimes.get((rate, size))
         if airtime is None:
@@ -365,7 +382,7 @@ class Medium:
             and self._channel.acknowledge(transmission, to)
             and (self._lossless or not self._is_lost(to, frame.sender, transmission.end))
         )
-        done = frame.acknowledged or frame.tries >= self._max_tries
+        done = frame.acknowledged or frame.tries >= (len(frame.rates) or self._max_tries)
         if done:
             self.counts["gave_up"] += not frame.acknowledged
             self._dequeue(radio)

@@ -34,12 +34,8 @@ class Neighborhood:
         record: Callable[..., None],
         end: float,
         down: Iterable[int] = (),
-        reciprocal: bool = False,
     ) -> None:
-        """`loss` is the loss rate on top of propagation; `end` is in s; `down` hosts start off.
-
-        With `reciprocal`, a link is recorded with the quality of its worse direction.
-        """
+        """`loss` is the loss rate on top of propagation; `end` is in s; `down` hosts start off."""
         count = len(movement.names)
         self.of: list[tuple[int, ...]] = [()] * count
         self._scheduler = scheduler
@@ -47,7 +43,6 @@ class Neighborhood:
         self._loss = loss
         self._link_loss: dict[tuple[int, int], float] = {}  # by the delivery ratios of the link table
         self._end = end
-        self._reciprocal = reciprocal
         self._reach: list[dict[int, None]] = [{} for _ in range(count)]  # by position alone
         self._listed: list[dict[int, None]] = [{} for _ in range(count)]  # in reach by the link table
         self._cut: set[tuple[int, int]] = set()
@@ -55,12 +50,11 @@ class Neighborhood:
         self._recorded = LinkRecords(count, record)
         self.linked = self._recorded.up  # by sender, the hosts in reach whose link is good enough to be recorded
         table = movement.link_table
-        radii = [] if table is not None and table.complete else sorted(set(propagation.reach))
-        self.symmetric = len(radii) <= 1 and table is None  # whether every link has a reverse
+        self._radii = [] if table is not None and table.complete else sorted(set(propagation.reach))
+        self.symmetric = len(self._radii) <= 1 and table is None  # whether every link has a reverse
         self.lossless = not loss and (table is None or all(ratio == 1.0 for ratio in table.ratios))
         self._rows: list[LinkRow] = [] if table is None else table.rows[::-1].tolist()  # still to apply, next one last
-        changes = (_directed_changes(movement, propagation.reach, radius, end) for radius in radii)
-        self._changes = iter(merge(*changes, key=lambda change: change[0]))
+        self._changes = self._contact_changes(movement, 0.0)
         self._next: Change | None = next(self._changes, None)
         self._apply_changes()
         if isinstance(propagation, LogDistance):
@@ -103,6 +97,28 @@ class Neighborhood:
         return [(host, other) for other in (*self._reach[host], *self._listed[host], *senders)]
 
     # ---- following the movement and the link table -------------------------------------------
+    def follow(self, movement: Movement) -> None:
+        """Replace the hosts' movement from now on."""
+        before = [_pair(host, other) for host, reached in enumerate(self._reach) for other in reached]
+        self._reach = [{} for _ in self._reach]
+        self._changes = self._contact_changes(movement, self._scheduler.now())
+        self._next = next(self._changes, None)
+        self._apply_changes()
+        self._refresh(before)
+
+    def set_links(self, rows: Iterable[tuple[int, int, float, float]]) -> None:
+        """Apply rows of a link table, without their times, that have become known only during the run."""
+        changed: dict[tuple[int, int], None] = {}
+        for sender, receiver, ratio, path_loss in rows:
+            self._set_link(sender, receiver, ratio, path_loss)
+            changed[_pair(sender, receiver)] = None
+        self._refresh(list(changed))
+
+    def _contact_changes(self, movement: Movement, start: float) -> Iterator[Change]:
+        reach = self._propagation.reach
+        changes = [_directed_changes(movement, reach, radius, start, self._end) for radius in self._radii]
+        return iter(merge(*changes, key=lambda change: change[0]))
+
     def _apply_changes(self) -> None:
         """Apply all changes up to now and wake again at the next."""
         now = self._scheduler.now()
@@ -160,19 +176,18 @@ class Neighborhood:
             self._scheduler.call_at(now + TRUTH_INTERVAL, partial(self._sample_links, propagation))
 
     def _record_change(self, sender: int, receiver: int) -> None:
-        probability = self.delivery_ratio(sender, receiver)
-        if self._reciprocal:
-            probability = min(probability, self.delivery_ratio(receiver, sender))
-        self._recorded.update(sender, receiver, probability)
+        self._recorded.update(sender, receiver, self.delivery_ratio(sender, receiver))
 
 
 def _pair(a: int, b: int) -> tuple[int, int]:
     return (a, b) if a < b else (b, a)
 
 
-def _directed_changes(movement: Movement, reach: Sequence[float], radius: float, end: float) -> Iterator[Change]:
+def _directed_changes(
+    movement: Movement, reach: Sequence[float], radius: float, start: float, end: float
+) -> Iterator[Change]:
     """Yield (time, begins, sender, receiver) in order of time, for the senders whose reach is `radius` (m)."""
-    for time, begins, a, b in contact_changes(movement.contacts(radius, 0.0, end)):
+    for time, begins, a, b in contact_changes(movement.contacts(radius, start, end)):
         if reach[a] == radius:
             yield time, begins, a, b
         if reach[b] == radius:

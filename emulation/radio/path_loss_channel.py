@@ -56,6 +56,7 @@ class PathLossChannel(Channel):
         self._propagation = propagation
         self._neighborhood = neighborhood
         self._backoffs = backoffs
+        self._phy = radio.phy
         self._slot = radio.phy.slot
         self._difs = radio.phy.difs
         self._noise = linear(radio.noise_floor)
@@ -93,7 +94,12 @@ class PathLossChannel(Channel):
     def start(self, transmission: Transmission, airtime: float) -> None:
         frame = transmission.frame
         now = transmission.start
-        sinr = self._base_sinr if frame.destination is None else self._unicast_sinr[frame.bitrate]
+        if frame.rates:
+            sinr = linear(self._phy.min_sinr(frame.bitrate))
+        elif frame.destination is None:
+            sinr = self._base_sinr
+        else:
+            sinr = self._unicast_sinr[frame.bitrate]
         self._latest[frame.sender] = self._emit(frame.sender, now, now + airtime, transmission.end, sinr)
 
     def finish(self, transmission: Transmission) -> Sequence[int]:

@@ -36,8 +36,15 @@ class Locator:
     """Fast position lookups for mostly increasing times, with a cursor per host."""
 
     def __init__(self, trajectories: Sequence[Trajectory]) -> None:
-        self._times: list[list[float]] = [trajectory.times.tolist() for trajectory in trajectories]
+        self._times: list[list[float]] = []
         self._points: list[list[Point]] = []
+        self._cursor: list[int] = []
+        self.follow(trajectories)
+
+    def follow(self, trajectories: Sequence[Trajectory]) -> None:
+        """Replace all trajectories."""
+        self._times = [trajectory.times.tolist() for trajectory in trajectories]
+        self._points = []
         for trajectory in trajectories:
             rows = trajectory.points.tolist()
             self._points.append([(row[0], row[1], row[2] if len(row) > 2 else 0.0) for row in rows])
@@ -199,6 +206,11 @@ class LogDistance:
         self._limits[sender, receiver] = lowest, highest
         self._rows.pop(sender, None)
         return lowest >= self._weakest
+
+    def follow(self, trajectories: Sequence[Trajectory]) -> None:
+        """Replace the hosts' trajectories from now on."""
+        self._locator.follow(trajectories)
+        self._interval = -1
 
     def mean_power(self, sender: int, distance: float) -> float:
         """Return the received power (dBm) at `distance` (m), without shadowing and fading."""

@@ -147,7 +147,7 @@ class Interfaces:
     def _on_down(self, host: int) -> None:
         self._states[host].down = self._now()
         self._states[host].disturbed = True
-        self._record(host, "unplug", "down")
+        self._record(host, "roam" if self._roams(host) else "unplug", "down")
 
     def _on_up(self, host: int) -> None:
         state = self._states[host]
@@ -195,10 +195,6 @@ class Interfaces:
             self._disturbances.append(
                 f"{name} took the Ethernet address of host {owners[0]}, {address}, at {self._timestamp()}: "
                 "frames to it reached only one of the two"
-            )
-        elif self._plan.backend.wmediumd:
-            self._disturbances.append(
-                f"{name} got the Ethernet address {address} at {self._timestamp()}, which the medium does not know"
             )
         else:
             self._note(

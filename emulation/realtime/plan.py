@@ -4,7 +4,7 @@ import select
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from roamcast.emulation import addresses
 from roamcast.emulation.realtime.clock import RealTimeScheduler
@@ -27,6 +27,16 @@ class Interface(NamedTuple):
     wired: bool = False
     ad_hoc: bool = True  # a radio whose frames reach only the hosts in range
     access_points: Mapping[str, str] = {}  # by BSSID, their names, if the interface is a radio that joins one
+
+
+class Network(NamedTuple):
+    """A network that Mininet-WiFi has built."""
+
+    channel: Channel  # to Mininet-WiFi's process
+    namespace: int  # the network namespace in which its radios were created
+    stations: list[int]  # by host: its network namespace
+    survey: Mapping[str, Any]  # its radios and their links before the run (worlds/mininet/survey.py)
+    has_medium: bool  # the user's script has started one
 
 
 class Neighbors(Protocol):
@@ -117,10 +127,7 @@ class Backend:
     make: Callable[[Plan, int], int]
     carrier: Callable[[CarrierContext], Carrier]
     begin: Callable[[Plan], None] = lambda plan: None  # runs before the hosts are created
-    opens_ports: bool = False  # a real device's host has a namespace too, and the carrier opens the port itself
-    wmediumd: bool = False  # the medium has fixed MAC addresses, and gives a link the quality of its weaker direction
     counts_datagrams: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
-    edge: float = 0.0  # relative margin around the range in which reception is uncertain
     path_loss: Callable[[Scenario], PathLoss | None] = lambda scenario: None  # None: signals follow no known model
 
 
@@ -146,11 +153,8 @@ class Plan:
     path: Path  # the run directory, absolute
     cwd: Path  # the caller's working directory
     neighbors: bytes = b""  # netlink messages: the addresses of all hosts, where they are permanent
-    stations: list[int] = field(default_factory=list)  # by host: namespaces created by Mininet-WiFi
-    access_points: list[tuple[int, str]] = field(default_factory=list)  # of each of their radios: namespace, interface
-    network: Channel | None = None  # to Mininet-WiFi's process
+    network: Network | None = None
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
-    notes: list[str] = field(default_factory=list)  # from that process, for the manifest
     devices: RealDevices = field(default_factory=RealDevices)
     churn: Schedule = field(init=False)
     nodes: list[ProcessStats] = field(init=False)  # by host

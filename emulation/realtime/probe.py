@@ -91,16 +91,15 @@ def reception(
     radio: UnitDiskRadio | LogDistanceRadio,
     propagation: UnitDisk | LogDistance,
     off: set[int],
-    edge: float = 0.0,
 ) -> np.ndarray:
     """Return the broadcast reception probabilities at time 0, by sender (row) and receiver (column).
 
-    Pairs within the relative margin `edge` of a unit disk's range are NaN.
+    Pairs at the very edge of a unit disk's range are NaN.
     """
     table = movement.link_table or mobility.LinkTable(())
     result = np.zeros((len(movement), len(movement)))
     if movement.links is None:
-        result = _by_distance(places(movement), propagation, edge)
+        result = _by_distance(places(movement), propagation)
     elif not table.complete:
         links = _first_links(movement.links)
         result[links.i, links.j] = result[links.j, links.i] = 1.0
@@ -116,7 +115,7 @@ def reception(
     return result
 
 
-def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance, edge: float) -> np.ndarray:
+def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance) -> np.ndarray:
     """`reception` by propagation alone, for hosts at these positions."""
     distance: np.ndarray = np.linalg.norm(at[:, None] - at[None], axis=2)
     reach = np.array(propagation.reach)[:, None]
@@ -126,7 +125,7 @@ def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance, edge: floa
             if sender != receiver:
                 result[sender, receiver] = propagation.probability(sender, receiver, 0.0)
     else:
-        result[np.abs(distance - reach) <= np.maximum(EDGE, edge * reach)] = np.nan
+        result[np.abs(distance - reach) <= EDGE] = np.nan
     return result
 
 

@@ -180,16 +180,16 @@ class Hosts:
     def make(self) -> dict[int, socket.socket]:
         """Create the namespaces and devices of all hosts in parallel, and return their probe sockets. Raises Failed."""
         plan = self._plan
-        ports = {} if plan.backend.opens_ports else plan.ports
-        for number, interface in ports.items():
+        stations = [] if plan.network is None else plan.network.stations
+        for number, interface in plan.ports.items():
             try:
                 self.all[number].tap = port.open_port(interface)
             except kernel.Unsupported as error:
                 raise Failed(f"host {number}: {error}") from None
         children = {
-            number: fork(partial(host_process.make, plan, number), keep=plan.stations[number : number + 1])
+            number: fork(partial(host_process.make, plan, number), keep=stations[number : number + 1])
             for number in range(plan.hosts)
-            if number not in ports
+            if number not in plan.ports
         }
         probes = {}
         for number, (pid, channel) in children.items():

@@ -98,9 +98,9 @@ class Supervisor:
         return self._channel
 
     def _network(self) -> list[int]:
-        """Return the descriptors of the channel to Mininet-WiFi and of its access points' namespaces, if any."""
-        plan = self._plan
-        return [] if plan.network is None else [plan.network.fileno(), *dict(plan.access_points)]
+        """Return the descriptors through which the medium reaches Mininet-WiFi and its radios, if any."""
+        network = self._plan.network
+        return [] if network is None else [network.channel.fileno(), network.namespace]
 
     def _self_check(self, sockets: dict[int, socket.socket]) -> None:
         plan = self._plan
@@ -108,11 +108,7 @@ class Supervisor:
             plan.scenario.radio, plan.movement, plan.scenario.run.seed, plan.scenario.radio_overrides
         )
         off = plan.churn.late | plan.ports.keys()  # real devices cannot be probed
-        expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.backend.edge)
-        if plan.backend.wmediumd:
-            expected = expected.clip(max=expected.T)
-        mute = off if plan.scenario.mininet else plan.ports.keys()  # a user's radios stay on
-        sockets = {host: sock for host, sock in sockets.items() if host not in mute}
+        expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off)
         heard: list[set[int]] = [set() for _ in range(plan.hosts)]
         self._from_medium("probing")
         for timeout in probe.ROUND_TIMEOUTS:
@@ -276,7 +272,7 @@ class Supervisor:
         plan = self._plan
         reasons = fidelity.violations(measured, plan.scenario.run.fidelity, disturbances, self._processes())
         reasons = reasons or distortion.violations(Path(), plan.scenario, plan.medium, plan.nodes)
-        notes = [*self._plan.notes, *report.get("notes", ()), *notes]
+        notes = [*report.get("notes", ()), *notes]
         notes = fidelity.truncate(
             [*notes, *self._send_error_notes(), *_capture_notes(measured)], "incidents at hosts", MAX_NOTES
         )
@@ -341,7 +337,7 @@ class Supervisor:
         counters = [stats.counters for stats in plan.nodes]
         setup_cpu = self._hosts.creation_cpu + sum(row[SETUP_CPU] for row in counters) * 1e-9
         hosts = self._hosts.cpu_seconds() - report["total_processor"] - setup_cpu
-        optional_names = ("ports", "links", "capture_drops", "without_monitor", "queueing_delay")
+        optional_names = ("ports", "links", "capture_drops")
         optional = {name: report[name] for name in optional_names if report.get(name)}
         return {
             "real_time": True,
@@ -367,11 +363,5 @@ class Supervisor:
 
 def _capture_notes(measured: dict[str, Any]) -> list[str]:
     """Return notes about incomplete captures, which do not invalidate the run."""
-    messages = []
-    if dropped := measured.get("capture_drops"):
-        messages.append(f"the captures lack {dropped} frames that were not read in time")
-    if hosts := measured.get("without_monitor"):
-        messages.append(
-            f"there is no 802.11 capture for {hosts} of the hosts, whose wlan0 does not support monitor mode"
-        )
-    return messages
+    dropped = measured.get("capture_drops")
+    return [f"the captures lack {dropped} frames that were not read in time"] if dropped else []

@@ -42,8 +42,6 @@ SCENARIO_CODES: dict[str, str] = {
     "isolated-hosts": "Hosts are never, or almost never, in range of another host.",
     "unlisted-links": "Hosts without a row in a measured link table are linked by the radio model.",
     "unusable-radio": "The radio loses or delays frames so much that almost nothing is delivered.",
-    "symmetric-links": "The world cannot give the two directions of a link different signals.",
-    "unsupported-rate": "The world's 802.11 radios do not have the given bit rate.",
     "node-setting": "A value in [node] keeps a protocol from working.",
     "ideal-locations": "A part asks the world for other hosts' positions, which costs it nothing and never errs.",
     "ineffective-fault": "A fault affects no running host or no existing link.",
@@ -89,7 +87,6 @@ ANALYSIS_CODES: dict[str, str] = {
     "safety-violation": "An event was delivered twice, unpublished, or without a subscription.",
     "saturated-channel": "Fresh traffic filled the channel around some hosts, and events were late or lost.",
     "schema-mismatch": "Records have kinds that this version does not know.",
-    "shared-queue": "Frames waited long in the queue that wmediumd keeps for all stations, which distorts the result.",
     "settings-mismatch": "Nodes ran different versions, or with incompatible settings.",
     "stale-results": "The code of the analysis has changed since a study or a warehouse was stored.",
     "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
@@ -117,7 +114,14 @@ INFO_CODES: dict[str, str] = {
     "shutdown-losses": "Tree links were lost because field nodes were switched off one by one.",
 }
 
-CODES = TRACE_CODES | OBSTACLE_CODES | SCENARIO_CODES | ANALYSIS_CODES | INFO_CODES
+# Stored runs and their scenarios may have these.
+WMEDIUMD_CODES: dict[str, str] = {
+    "shared-queue": "In a stored run under wmediumd, frames waited long in its one queue, which distorts the result.",
+    "symmetric-links": "In a stored run under wmediumd, both directions of a link had the weaker signal.",
+    "unsupported-rate": "In a stored run under wmediumd, frames went at a lower bit rate than the given one.",
+}
+
+CODES = TRACE_CODES | OBSTACLE_CODES | SCENARIO_CODES | ANALYSIS_CODES | INFO_CODES | WMEDIUMD_CODES
 
 
 @dataclass(frozen=True)

@@ -4,10 +4,11 @@ The script's Python need not have Roamcast's dependencies. It only serves its ne
 `mininet`, to a `roamcast run` in another process.
 """
 
-import importlib.util
+import importlib
 import json
 import os
 import select
+import shutil
 import signal
 import socket
 import subprocess
@@ -35,15 +36,16 @@ class AttachError(RoamcastError):
 def import_mininet_wifi() -> None:
     """Make `mn_wifi` work with only the parts that the world `mininet` needs. Raises ImportError.
 
-    Those are Debian's Mininet, and the Mininet-WiFi and wmediumd of `roamcast setup mininet` or in /opt.
+    Those are Debian's Mininet, and the Mininet-WiFi of `roamcast setup mininet` or in /opt. Unless there is a wmediumd
+    on the PATH, `link=wmediumd` starts none, and `attach` brings Roamcast's medium.
     """
-    folders = _load("installation").clone_folders()
-    sys.path.append(folders["PYTHONPATH"])
-    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), folders["PATH"]])
+    sys.path.append(str(_load("installation").clone_folder()))
     _load("lazy_imports").import_mininet_wifi()
-    driver = _load("driver")
-    driver.replace_hwsim_mgmt()
-    driver.allow_handoff_within_ssid()
+    patches = _load("patches")
+    patches.replace_hwsim_mgmt()
+    patches.replace_iwconfig()
+    if shutil.which("wmediumd") is None:
+        patches.replace_wmediumd()
 
 
 def attach(
@@ -52,7 +54,8 @@ def attach(
     """Run a scenario with a node in each station of a built `Mininet_wifi`. Returns the run directory at the end.
 
     The stations replace the scenario's hosts, movement and radio. `out` and `allow_commands` are the options of
-    `roamcast run`. Ctrl-C ends the run early and keeps its records. The network stays up. Raises AttachError.
+    `roamcast run`. Roamcast's medium carries the frames meanwhile, unless the script has started wmediumd.
+    Ctrl-C ends the run early and keeps its records. The network stays up. Raises AttachError.
     """
     if not net.built or not net.stations:
         raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
@@ -62,7 +65,7 @@ def attach(
     stations = list(net.stations)
     path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()
     names = [station.name for station in stations]
-    positions = [driver.position(station) or [0.0, 0.0, 0.0] for station in stations]
+    positions = [_load("survey").position(station) or [0.0, 0.0, 0.0] for station in stations]
     options = [
         f"--out={path}",
         f"--set=hosts={{names={json.dumps(names)}}}",
@@ -92,14 +95,12 @@ def attach(
 
 
 def _load(name: str) -> ModuleType:
-    """Load a module of the world by path, because its packages import Roamcast's dependencies."""
-    path = Path(roamcast.__path__[0], f"emulation/worlds/mininet/{name}.py")
-    spec = importlib.util.spec_from_file_location(name, path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+    """Import a module of the world without running its packages, which import Roamcast's dependencies."""
+    package = "roamcast.emulation.worlds.mininet"
+    if package not in sys.modules:
+        sys.modules[package] = ModuleType(package)
+        sys.modules[package].__path__ = [str(Path(roamcast.__path__[0], "emulation/worlds/mininet"))]
+    return importlib.import_module(f"{package}.{name}")
 
 
 def _command() -> list[str]:
@@ -115,7 +116,7 @@ def _serve(
         if run.returncode is not None:
             return
     with listener.accept()[0] as channel:
-        driver.serve(channel, net, stations, custom=True, scripted=True)
+        driver.serve(channel, net, stations, scripted=True)
 
 
 def _check(path: Path, code: int) -> None:

@@ -1,16 +1,25 @@
 """Checks runs of the shipped scenarios access-points and access-points-mqtt."""
 
+import subprocess
 from pathlib import Path
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.network import access_points
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.diagnostics import warnings
+from roamcast.emulation.capture import pcap
 from tests.support import runs
 
 BROKERS = {"ap1": 0, "ap2": 1, "ap3": 2}
 CLIENTS = (3, 4, 5)
 BEACON_INTERVAL = 0.1024  # s, hostapd's default
+SENT_UNICASTS = "radiotap.txflags && !(wlan.ra[0] & 1)"  # a display filter for an 802.11 capture
+
+
+def tshark(capture: Path, display_filter: str, field: str = "frame.number") -> list[str]:
+    """Return a field of each matching frame."""
+    command = ["tshark", "-r", capture, "-Y", display_filter, "-Tfields", "-e", field]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
 
 
 def check_example(path: Path) -> None:
@@ -21,7 +30,11 @@ def check_example(path: Path) -> None:
     assert result.run.manifest["fidelity"]["valid"]
     assert warnings(result.diagnostics) == []
     assert all(change.to_ap != change.from_ap and change.broker == BROKERS[change.to_ap] for change in changes)
-    assert result.numbers["ratio"] == 1
+    assert result.numbers["ratio"] == result.numbers["bound"] == 1
+    assert result.numbers["interruptions"] >= sum(change.interruption > 2 for change in changes[:-1]) > 0
+    for host in result.run.hosts:
+        assert sum(1 for _ in pcap.read(path / "captures" / f"{host}.pcap")) > 500
+        assert (path / "captures" / f"{host}.air.pcap").exists() == (host in CLIENTS)
 
     start, end = result.run.window
     published = [record for record in runs.of_kind(path, "published") if start <= record["t"] < end]

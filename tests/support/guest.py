@@ -61,7 +61,7 @@ def ordinary_user(folder: Path) -> dict[str, Any]:
             pytest.skip("only root can start this Python")
     built = cache.folder()
     shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
-    if (sources := installation.MININET_WIFI.folder().parent).is_dir():
+    if (sources := installation.cache_folder().parent).is_dir():
         shutil.copytree(sources, folder / "roamcast" / sources.name, dirs_exist_ok=True)
     for path in (folder, folder / "roamcast/guest"):
         os.chown(path, NOBODY, NOBODY)

@@ -1,14 +1,11 @@
-"""Two small git repositories in place of Mininet-WiFi's and wmediumd's."""
+"""A small git repository in place of Mininet-WiFi's."""
 
 import subprocess
 from pathlib import Path
 
 from roamcast.emulation.worlds.mininet import installation, sources
 
-FILES = {
-    "MININET_WIFI": {"mn_wifi/net.py": "", "mininet/util.py": ""},
-    "WMEDIUMD": {"wmediumd/Makefile": "wmediumd:\n\tprintf '#!/bin/sh\\n# $(CC)\\n' >$@\n\tchmod +x $@\n"},
-}
+FILES = {"mn_wifi/net.py": "", "mininet/util.py": ""}
 
 
 def commit(repository: Path, files: dict[str, str]) -> str:
@@ -23,10 +20,10 @@ def commit(repository: Path, files: dict[str, str]) -> str:
 
 
 def publish(folder: Path, monkeypatch) -> None:
-    """Make the repositories in `folder`, and pin them. Each has a later commit, which adds the file `later`."""
-    for constant, files in FILES.items():
-        name = getattr(installation, constant).name
-        source = installation.Source(name, (folder / name).as_uri(), commit(folder / name, files))
-        commit(folder / name, {"later": ""})
-        for module in (installation, sources):
-            monkeypatch.setattr(module, constant, source)
+    """Make the repository in `folder`, and pin it. It has a later commit, which adds the file `later`."""
+    repository = folder / "mininet-wifi"
+    pinned = commit(repository, FILES)
+    commit(repository, {"later": ""})
+    for module in (installation, sources):
+        monkeypatch.setattr(module, "URL", repository.as_uri())
+        monkeypatch.setattr(module, "COMMIT", pinned)

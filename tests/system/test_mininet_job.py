@@ -34,6 +34,28 @@ roam = [5]
 publish = [{ hosts = [0, 4, 5], every = 0.25, event = { kind = "scan" } }]
 subscribe = [{ hosts = [1, 3, 4, 5], filter = 'kind = "scan"' }]
 """
+# Hosts 0 and 2 cannot hear each other, and both send to host 1. Far from them, host 3 sends to 4, and host 5 to 6, each
+# for over half of the time. A flood with one hop repairs nothing, so the delivery is the medium's.
+CONTENTION = """
+run = { duration = 9, warm_up = 2, grace = 0.5, deadline = 0.5, capture = false }
+mobility = { model = "static", positions = [[0, 0], [100, 0], [200, 0], [0, 900], [100, 900], [0, 1800], [100, 1800]] }
+radio = { range = 150, standard = "802.11b", base_rate = 1e6, data_rate = 1e6 }
+node.strategy = "flood"
+
+[workload]
+payload = 1000
+max_hops = 1
+publish = [
+    { hosts = [0, 2], every = 0.04, process = "poisson", event = { kind = "hidden" } },
+    { hosts = [3], every = 0.016, event = { kind = "near" } },
+    { hosts = [5], every = 0.016, event = { kind = "far" } },
+]
+subscribe = [
+    { hosts = [1], filter = 'kind = "hidden"' },
+    { hosts = [4], filter = 'kind = "near"' },
+    { hosts = [6], filter = 'kind = "far"' },
+]
+"""
 TOLERANCE = 0.6  # s; a lost message costs a retry in one world, but not in the other
 
 
@@ -44,9 +66,9 @@ def both_worlds(tmp_path):
     if not cache.is_built():
         pytest.skip("the guest is not built; `roamcast guest build` does that")
     (tmp_path / "job.movements").write_text(MOVEMENT)
-    (tmp_path / "job.toml").write_text(SCENARIO)
 
-    def run(*options: str, **variables: str) -> list[Path]:
+    def run(*options: str, scenario: str = SCENARIO, **variables: str) -> list[Path]:
+        (tmp_path / "job.toml").write_text(scenario)
         for out, world in {"mininet": ["--world=mininet", "--virtual-time"], "sim": []}.items():
             words = ["run", "job.toml", "--no-analysis", f"--out={out}", *world, *options]
             done = guest.roamcast(tmp_path, *words, env=guest.environment(**variables))
@@ -90,6 +112,20 @@ def test_delivery_disruptions_and_interruptions_agree_with_the_simulator(both_wo
     longest, reference = (table(run, "interruptions").groupby("node")["seconds"].max() for run in (real, simulated))
     print(longest, reference)
     assert longest.sub(reference, fill_value=0).abs().lt(TOLERANCE).all()
+
+
+@pytest.mark.extended
+def test_hidden_senders_collide_and_distant_pairs_send_at_once_as_in_the_simulator(both_worlds):
+    def delivery(run: Path) -> list[float]:
+        outcomes = table(run, "outcomes")
+        return outcomes.groupby("node")["in_time"].mean().loc[[1, 4, 6]].tolist()
+
+    real, simulated = both_worlds(scenario=CONTENTION)
+    print(delivery(real), delivery(simulated))
+    assert delivery(real) == pytest.approx(delivery(simulated), rel=0.1)
+    hidden, near, far = delivery(real)
+    assert 0.4 < hidden < 0.8 < 0.95 < min(near, far)
+    assert json.loads((real / "summary.json").read_text())["numbers"]["airtime_share"] > 1.2
 
 
 @pytest.mark.wifi

@@ -1,13 +1,13 @@
-"""The simulator's radio model in real time, which carries the frames of the worlds netns and hwsim.
+"""The simulator's radio model in real time, which carries the frames of every real-time world.
 
 Each world supplies the device I/O (`Devices`). Frames are captured per host, and attempts are logged (frame_log.py).
 """
 
 import select
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from os import read
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.frame import Frame
@@ -18,6 +18,8 @@ from roamcast.emulation.realtime.fidelity import ProcessStats
 from roamcast.emulation.realtime.medium.frame_log import FrameLog
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.records import AppendOnlyFile
+from roamcast.mobility import Movement
+from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 READ_BYTES = 4096  # enough for an MTU of 1500 plus headers
 BATCH = 16  # frames read from one host before the others have their turn
@@ -56,11 +58,28 @@ class Devices(Protocol):
         """See `plan.Carrier.dropped`."""
 
 
+class Layout(NamedTuple):
+    """The radios that a medium serves. See `Medium` for the fields."""
+
+    movement: Movement
+    radio: UnitDiskRadio | LogDistanceRadio
+    overrides: Mapping[int, float]
+    off: Collection[int]
+
+
 class RadioModel:
     """A `Carrier` with one simulated medium for the self-check and another for the run."""
 
-    def __init__(self, context: CarrierContext, make_devices: Callable[[CarrierContext, Power], Devices]) -> None:
+    def __init__(
+        self,
+        context: CarrierContext,
+        make_devices: Callable[[CarrierContext, Power], Devices],
+        layout: Layout | None = None,
+    ) -> None:
+        """A `layout` replaces the scenario's hosts and radio. Several radios may have the same endpoint."""
         plan = context.plan
+        scenario = plan.scenario
+        self._layout = layout or Layout(plan.movement, scenario.radio, scenario.radio_overrides, plan.churn.late)
         self._context = context
         self._scheduler = context.scheduler
         self._poll = plan.poll
@@ -70,21 +89,22 @@ class RadioModel:
         self._frame_log: FrameLog | None = None
         if plan.scenario.run.capture:
             self._captures = self._devices.captures(plan.path / "captures", plan.scenario.run.capture_limit)
-            self._frame_log = FrameLog(plan.path / "captures" / "medium.jsonl")
+            if layout is None:  # the log names hosts, and not radios
+                self._frame_log = FrameLog(plan.path / "captures" / "medium.jsonl")
         scheduler = self._scheduler
         stats = plan.medium
         scheduler.late = lambda seconds: stats.late(seconds, scheduler.time)
         devices = self._devices
         self.air = Medium(
             scheduler,
-            plan.movement,
-            plan.scenario.radio,
+            self._layout.movement,
+            self._layout.radio,
             plan.scenario.run.seed,
             devices.deliver,
             self._track_lateness(context.record, plan.positions),
             end=plan.scenario.run.duration,
-            overrides=plan.scenario.radio_overrides,
-            off=plan.churn.late,
+            overrides=self._layout.overrides,
+            off=self._layout.off,
             overhead=devices.overhead,
             capture=self._captures,
             done=devices.done,
@@ -92,7 +112,7 @@ class RadioModel:
         )
         self._energy = EnergyMeter(plan.scenario, scheduler, self.air, context.record, context.battery_empty)
         self._active = self.air
-        for descriptor in context.endpoints:
+        for descriptor in self._hosts:
             plan.poll.register(descriptor, select.EPOLLIN)
 
     @property
@@ -108,13 +128,13 @@ class RadioModel:
         devices = self._devices
         self._active = Medium(
             scheduler,
-            probe.freeze(plan.movement),
-            plan.scenario.radio,
+            probe.freeze(self._layout.movement),
+            self._layout.radio,
             plan.scenario.run.seed,
             devices.deliver,
             lambda kind, **fields: None,
-            overrides=plan.scenario.radio_overrides,
-            off=plan.churn.late,
+            overrides=self._layout.overrides,
+            off=self._layout.off,
             overhead=devices.overhead,
             done=devices.done,
         )
@@ -142,7 +162,7 @@ class RadioModel:
         try:
             for _ in range(BATCH):
                 frame = frame_of(host, read(descriptor, READ_BYTES))
-                if frame is not None and (frame.destination == host or not queue(frame)):
+                if frame is not None and (frame.destination == frame.sender or not queue(frame)):
                     self._devices.done(frame)
         except BlockingIOError:
             pass
@@ -163,14 +183,14 @@ class RadioModel:
         self._energy.record_times()
 
     def files(self) -> Iterable[AppendOnlyFile]:
-        if self._captures is not None and self._frame_log is not None:
-            return [self._frame_log.file, *self._captures.files()]
-        return []
+        logs = [] if self._frame_log is None else [self._frame_log.file]
+        captures = [] if self._captures is None else self._captures.files()
+        return [*logs, *captures]
 
     def dropped(self, host: int, interface: str) -> int:
         return self._devices.dropped(host, interface)
 
-    def manifest_entries(self) -> dict[str, int]:
+    def manifest_entries(self) -> Mapping[str, object]:
         return {}
 
     def _heartbeat(self) -> None:

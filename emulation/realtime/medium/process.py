@@ -188,6 +188,8 @@ class MediumProcess:
         elif action == "unplug":
             stations.unplug(host)
             self.carrier.switch_interface(host, False)
+        elif action == "roam":  # a station without an access point must stay on the air, to find the next
+            stations.disturbed.add(host)
         elif action == "plug":
             stations.plug(host)
             if host in self._up:

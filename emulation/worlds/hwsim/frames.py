@@ -5,11 +5,15 @@ HWSIM_CMD_FRAME carries a transmitted or received frame. HWSIM_CMD_TX_INFO_FRAME
 
 import struct
 import sys
+from collections import Counter
+from collections.abc import Sequence
+from functools import cache, lru_cache
 from typing import NamedTuple
 
+from roamcast.emulation.capture import radiotap
 from roamcast.emulation.linux.genetlink import HEADERS_BYTES, attributes, message
 from roamcast.node.host.network.netlink import HEADER, NLMSG_ERROR, attribute
-from roamcast.node.schema.ieee80211 import OFDM
+from roamcast.node.schema.ieee80211 import DSSS, OFDM, ht_rate
 
 FRAME = 2
 TX_INFO_FRAME = 3
@@ -21,9 +25,14 @@ RX_RATE = 5
 SIGNAL = 6
 TX_INFO = 7
 COOKIE = 8
+CHANNEL = 19
+TX_INFO_FLAGS = 21
 ACKNOWLEDGED = 4  # a flag
+HT, WIDE, SHORT_GUARD, VHT = 1 << 3, 1 << 5, 1 << 7, 1 << 8  # flags of a rate
 FREQUENCY = 5180  # MHz: the kernel sees 802.11a, whichever standard the medium times
 RATES = tuple(int(rate) for rate in OFDM)  # bit/s, as indexed
+RATES_AT_2_GHZ = tuple(int(rate) for rate in (*DSSS, *OFDM))
+MAX_TRIES = 64  # more than Linux asks for
 BSSID = bytes.fromhex("02726f616d63")  # a fixed BSSID lets radios join without scanning
 DATA_FRAME = 0x08  # first byte of a plain data frame in ad hoc mode
 HEADER_BYTES = 24  # bytes of its header
@@ -42,6 +51,10 @@ class Sent(NamedTuple):
     data: bytes
     flags: int
     cookie: bytes  # hwsim's id of the frame
+    radio: bytes = b""  # hwsim's address of the sender, which stays when its interfaces change theirs
+    frequency: int = FREQUENCY  # MHz
+    tries: bytes = b""  # the rates that Linux has chosen, and how often to try each; see `attempts`
+    rate_flags: bytes = b""
 
     @property
     def to(self) -> bytes:
@@ -55,9 +68,52 @@ class Refused(NamedTuple):
     sequence: int
 
 
-def rate_index(rate: float) -> int:
-    """Return hwsim's index of the fastest 802.11a rate up to `rate` bit/s, or else of the slowest."""
-    return max((k for k, known in enumerate(RATES) if known <= rate), default=0)
+class Attempt(NamedTuple):
+    """The rate of one attempt to send a frame."""
+
+    bitrate: float  # bit/s
+    captured: radiotap.Rate
+    received: int  # the index that the receivers are told; hwsim takes only those of 802.11a and g
+    stage: int  # its position in the sender's list of rates
+    sent: int  # the index that stands there
+
+
+def rates(frequency: int) -> tuple[int, ...]:
+    """Return the rates (bit/s) in the band of `frequency` (MHz), as hwsim indexes them."""
+    return RATES_AT_2_GHZ if frequency < 3000 else RATES
+
+
+def rate_index(rate: float, frequency: int = FREQUENCY) -> int:
+    """Return hwsim's index of the band's fastest rate up to `rate` bit/s, or else of the slowest."""
+    known = rates(frequency)
+    return known.index(max((other for other in known if other <= rate), default=known[0]))
+
+
+@cache
+def attempt_at(bitrate: float, frequency: int) -> Attempt:
+    """Return an attempt at a rate (bit/s) that the medium has chosen, as a radio on `frequency` (MHz) sees it."""
+    index = rate_index(bitrate, frequency)
+    return Attempt(bitrate, rates(frequency)[index], index, 0, index)
+
+
+@lru_cache(maxsize=4096)
+def attempts(tries: bytes, rate_flags: bytes, frequency: int) -> tuple[Attempt, ...]:
+    """Return the attempts that Linux's rate control has planned for a frame, given these fields of `Sent`."""
+    planned = []
+    stages = zip(struct.iter_unpack("=bB", tries), struct.iter_unpack("=xH", rate_flags))
+    for stage, ((index, count), (flags,)) in enumerate(stages):
+        if index < 0:
+            break
+        captured: radiotap.Rate
+        if flags & (HT | VHT):
+            # Linux may offer 802.11ac to an ad hoc peer by itself. Such a frame gets the nearest rate of 802.11n.
+            number = index if flags & HT else 8 * min(index >> 4, 3) + min(index & 0xF, 7)
+            captured = radiotap.Mcs(number, bool(flags & WIDE), bool(flags & SHORT_GUARD))
+            bitrate = ht_rate(*captured)
+        else:
+            bitrate = captured = rates(frequency)[index]
+        planned += [Attempt(bitrate, captured, rate_index(bitrate, frequency), stage, index)] * max(count, 1)
+    return tuple(planned[:MAX_TRIES])
 
 
 def read(raw: bytes) -> Sent | Refused | None:
@@ -81,7 +137,15 @@ def read(raw: bytes) -> Sent | Refused | None:
         raise ValueError(f"a frame without attribute {error}") from None
     if len(data) < MIN_FRAME_BYTES or len(flags) != 4 or len(cookie) != 8:
         raise ValueError("a frame with attributes of wrong lengths")
-    return Sent(data, int.from_bytes(flags, sys.byteorder), cookie)
+    return Sent(
+        data,
+        int.from_bytes(flags, sys.byteorder),
+        cookie,
+        radio=fields.get(TRANSMITTER, b""),
+        frequency=int.from_bytes(fields.get(CHANNEL, b""), sys.byteorder) or FREQUENCY,
+        tries=fields.get(TX_INFO, b""),
+        rate_flags=fields.get(TX_INFO_FLAGS, b""),
+    )
 
 
 def from_ethernet(frame: bytes) -> bytes | None:
@@ -101,9 +165,12 @@ def to_ethernet(data: bytes) -> bytes | None:
     return data[4:16] + data[body + len(SNAP) :]
 
 
-def content(data: bytes, rate: int) -> bytes:
-    """Encode the attributes of `arrival` that all receivers share. `rate` is an index into RATES."""
-    return attribute(DATA, data) + _u32(RX_RATE, rate)
+def content(data: bytes, rate: int, frequency: int) -> bytes:
+    """Encode the attributes of `arrival` that all receivers share.
+
+    `rate` is an index into `rates`. A radio that is not on `frequency` (MHz) refuses the frame.
+    """
+    return attribute(DATA, data) + _u32(RX_RATE, rate) + _u32(CHANNEL, frequency)
 
 
 def arrival(family: int, receiver: bytes, signal: int, content: bytes) -> bytes:
@@ -113,12 +180,13 @@ def arrival(family: int, receiver: bytes, signal: int, content: bytes) -> bytes:
     )
 
 
-def report(family: int, sender: bytes, sent: Sent, rate: int, tries: int, acknowledged: bool, signal: int) -> bytes:
+def report(family: int, sent: Sent, made: Sequence[Attempt], acknowledged: bool, signal: int) -> bytes:
     """Encode a transmission status. `signal` is that of the acknowledgement, in dBm."""
-    tried = struct.pack("=bB", rate, min(tries, 255)) + _UNTRIED * (_RATES_TRIED - 1)
+    stages = [struct.pack("=bB", attempt.sent, min(count, 255)) for attempt, count in Counter(made).items()]
+    tried = b"".join(stages) + _UNTRIED * (_RATES_TRIED - len(stages))
     flags = sent.flags & ~ACKNOWLEDGED | (ACKNOWLEDGED if acknowledged else 0)
     body = (
-        attribute(TRANSMITTER, sender)
+        attribute(TRANSMITTER, sent.radio)
         + _u32(FLAGS, flags)
         + attribute(COOKIE, sent.cookie)
         + _u32(SIGNAL, signal & 0xFFFFFFFF)

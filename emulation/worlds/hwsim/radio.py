@@ -93,21 +93,32 @@ def attach() -> socket.socket:
         with open("/proc/self/ns/net") as namespace:
             address = attribute(PERMANENT_ADDRESS, station(namespace.fileno()))
         genetlink.request(port, kind, NEW_RADIO, address + _u32(CHANNELS, 1) + _u32(CUSTOM_REGULATION, 0))
-        genetlink.request(port, kind, REGISTER)
+        register(port, RECEIVE_BUFFER)
     except OSError as error:
-        if error.errno == errno.EOPNOTSUPP:
-            raise kernel.Unsupported(
-                f"{MODULE} has radios with several channels and cannot use an external medium; reload it "
-                f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)"
-            ) from None
         raise kernel.Unsupported(
             f'{MODULE} cannot create a radio ({error.strerror}); use `run.world="netns"`'
         ) from None
-    try:
-        port.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
-    except PermissionError:  # unprivileged users are limited by net.core.rmem_max
-        port.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER)
     return port
+
+
+def register(port: socket.socket, buffer: int) -> None:
+    """Make a socket the medium of all radios that are created in its namespace, with `buffer` bytes for their frames.
+
+    Raises kernel.Unsupported, and OSError with EBUSY if they have a medium.
+    """
+    try:
+        port.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, buffer)
+    except PermissionError:  # unprivileged users are limited by net.core.rmem_max
+        port.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
+    try:
+        genetlink.request(port, genetlink.family(port, HWSIM), REGISTER)
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+        raise kernel.Unsupported(
+            f"{MODULE} has radios with several channels and cannot use an external medium; reload it "
+            f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)"
+        ) from None
 
 
 def join_attributes(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:

@@ -1,5 +1,6 @@
-"""The world `mininet`: Mininet-WiFi's stations and wmediumd, with Roamcast's nodes, movement and records.
+"""The world `mininet`: as `hwsim`, but Mininet-WiFi creates the stations and their radios.
 
-`network` starts the `driver` in the Python that has Mininet-WiFi. wmediumd carries the frames, so `carrier` only
-updates its links (`snr`) and captures the traffic. `custom` observes networks that users build or control.
+`network` starts the `driver` in the Python that has Mininet-WiFi, and `carrier` makes our medium that of the radios.
+If the user's script builds the network (`scripted`), its `survey` gives the `signals` between the radios, and from
+those the `links` between the hosts.
 """

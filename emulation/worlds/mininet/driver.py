@@ -1,17 +1,15 @@
-"""The calls into Mininet-WiFi: builds a network, describes it, and updates its links on request.
+"""The calls into Mininet-WiFi: builds a network, and moves its stations on request.
 
 This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
 standard library of Python 3.11. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
-with the descriptor of each station's namespace. Before these, it sends {"access_point": interface} likewise for each
-radio of an access point. Then {"snrs": [[number, number, dB], ..]} sets links or, in a user's network,
-{"at": [[number, x, y, z], ..]} moves stations. The answer is {"survey": ..}, or {"failed": message}, which ends the
-exchange. Only a user's network has surveys, and only a script's stations come with an "interface".
+with the descriptor of each station's namespace; a script's stations come with an "interface". Next it sends
+{"survey": ..} with the descriptor of the namespace in which the radios were created. From then on, it answers each
+{"at": [[number, x, y, z], ..], "started": [number, ..]} with a new survey. {"failed": message} ends the exchange.
 """
 
 import contextlib
-import ctypes
 import fcntl
 import json
 import logging
@@ -20,7 +18,6 @@ import resource
 import runpy
 import signal
 import socket
-import struct
 import subprocess
 import sys
 import termios
@@ -28,103 +25,37 @@ import threading
 import time
 import traceback
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any
+
+from roamcast.emulation.worlds.mininet import lazy_imports, own_wmediumd, patches, survey
+from roamcast.emulation.worlds.mininet.patches import Failed
 
 MAX_MESSAGE_BYTES = 1 << 18
 INTERFACE = "wlan0"
 SOCKET = "ROAMCAST_MININET_SOCKET"  # environment variable: where a script that called `attach` listens
-CONFIG = "wmediumd.cfg"  # in the working directory
-ERROR_TABLE = "frame-errors.ax"  # likewise; wmediumd appends "ax" to the name that it is given
-SNR_UPDATE = 1  # wmediumd's message type
-SNR_REQUEST = struct.Struct("!B6s6si")  # type, two MAC addresses, dB
-SNR_REPLY = struct.Struct(f"!{1 + SNR_REQUEST.size}xB")  # type, the request, error code
-PIDFD_OPEN, PIDFD_GETFD = 434, 438  # system calls; conda-forge's Python lacks `os.pidfd_open`
-SO_RCVBUFFORCE = 33
-RECEIVE_BUFFER = 16 << 20  # bytes
-NETLINK_GENERIC = 16
-GENERIC_HEADER = struct.Struct("=IHHIIBBH")  # length, family, flags, sequence, port, command, version, reserved
-REQUEST, ACKNOWLEDGE, NLMSG_ERROR = 1, 4, 2  # netlink(7)
-CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2  # include/uapi/linux/genetlink.h
-NEW_RADIO, RADIO_NAME = 4, 17  # drivers/net/wireless/mac80211_hwsim.h
-_lock = threading.RLock()  # the prompt and the run share one connection to wmediumd
-
-
-class Failed(Exception):
-    """An error whose message is complete without a traceback."""
+JOIN_INTERVAL = 1.0  # s between two looks at the stations that are joining an access point
+_lock = threading.RLock()  # the prompt and the run both change the network
 
 
 # ---- building ------------------------------------------------------------------------------------
-def load(imports: str) -> None:
-    """Import and configure Mininet-WiFi. `imports` is the text of lazy_imports.py."""
+def load() -> None:
+    """Import and configure Mininet-WiFi."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)  # or Mininet-WiFi writes a file into /tmp
-    exec(imports, {"__name__": "__main__"})
+    lazy_imports.import_mininet_wifi()
     from mininet.log import lg
     from mn_wifi.net import Mac80211Hwsim
 
     lg.propagate = False  # it has its own handler
     Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
-    replace_hwsim_mgmt()
-    allow_handoff_within_ssid()
-
-
-def replace_hwsim_mgmt() -> None:
-    """Let Mininet-WiFi work without the program hwsim_mgmt, with which it creates and deletes radios."""
-    from mn_wifi import clean
-    from mn_wifi.module import Mac80211Hwsim
-
-    def create_hwsim(self: Any, number: int) -> None:
-        self.get_phys()  # which sets the prefix
-        self.hwsim_ids.append(str(new_radio(f"{self.prefix}{number:02d}")))
-
-    def popen(command: list[str], **options: Any) -> Any:
-        # its clean-up goes on to unload the module, which deletes the radios anyway
-        return subprocess.Popen(["true"] if command[0] == "hwsim_mgmt" else command, **options)
-
-    Mac80211Hwsim.create_hwsim = create_hwsim
-    clean.Popen = popen
-
-
-def allow_handoff_within_ssid() -> None:
-    """Make a station name its next access point before the SSID.
-
-    In Mininet-WiFi's order, Linux first returns to the previous access point if that has the same SSID, and forgets
-    the SSID when it is then sent on. The station would stay without a link.
-    """
-    from mn_wifi.link import IntfWireless
-
-    def iwconfig_connect(self: Any, access_point: Any) -> None:
-        self.pexec(["iwconfig", self.name, "ap", access_point.mac, "essid", access_point.ssid])
-        self.setConnected(access_point)
-
-    IntfWireless.iwconfig_connect = iwconfig_connect
-
-
-def new_radio(name: str) -> int:
-    """Create a mac80211_hwsim radio in this network namespace, and return its id. Raises OSError."""
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC) as sock:
-
-        def request(family: int, flags: int, command: int, attribute: int, text: str) -> bytes:
-            value = text.encode() + b"\0"
-            body = struct.pack("=HH", 4 + len(value), attribute) + value + bytes(-len(value) % 4)
-            sock.send(GENERIC_HEADER.pack(GENERIC_HEADER.size + len(body), family, flags, 0, 0, command, 1, 0) + body)
-            reply = sock.recv(MAX_MESSAGE_BYTES)
-            kind, code = struct.unpack_from("=4xH10xi", reply)
-            if kind == NLMSG_ERROR and code < 0:
-                raise OSError(-code, os.strerror(-code), text)
-            return reply
-
-        attributes = request(CONTROLLER, REQUEST, GET_FAMILY, FAMILY_NAME, "MAC80211_HWSIM")[GENERIC_HEADER.size :]
-        while (header := struct.unpack_from("=HHH", attributes))[1] != FAMILY_ID:
-            attributes = attributes[header[0] + -header[0] % 4 :]
-        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, NEW_RADIO, RADIO_NAME, name)
-        return int(struct.unpack_from("=16xi", acknowledgement)[0])
+    patches.replace_hwsim_mgmt()
+    patches.replace_iwconfig()
+    patches.replace_wmediumd()
 
 
 def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
     """Return an unconfigured network and its stations, one per host. `options` go to Mininet_wifi."""
-    from mn_wifi.link import wmediumd
+    from mn_wifi.link import wmediumd  # with which Mininet-WiFi leaves the links to a medium, and not to tc
     from mn_wifi.net import Mininet_wifi
     from mn_wifi.wmediumdConnector import interference
 
@@ -133,7 +64,7 @@ def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft, 1024 + 2 * len(request["stations"])), hard))
     for number, (address, ip) in enumerate(request["stations"]):
-        place = {"position": ",".join(map(str, request["positions"][number]))} if request["custom"] else {}
+        place = {"position": ",".join(map(str, request["positions"][number]))} if "positions" in request else {}
         net.addStation(f"sta{number}", mac=address, ip=ip, **place)
     return net, list(net.stations)
 
@@ -145,66 +76,32 @@ def add_radios(nodes: list[Any], **_: Any) -> None:
     """
     for node in nodes:
         phy = f"mn{os.stat(f'/proc/{node.pid}/ns/net').st_ino}"  # unique on the machine
-        new_radio(phy)
+        patches.new_radio(phy)
         for blocked in Path("/sys/class/ieee80211", phy).glob("rfkill*/soft"):
             blocked.write_text("0")
         subprocess.run(["iw", "phy", phy, "set", "netns", str(node.pid)], check=True)
 
 
-def start_wmediumd() -> None:
-    """Start wmediumd with the scenario's SNRs and error table, for which Mininet-WiFi has no parameters."""
-    from mn_wifi.wmediumdConnector import w_server
-
-    command = ["wmediumd", "-l", "0", "-s", "-c", CONFIG, "-x", ERROR_TABLE.removesuffix("ax")]
-    subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-    w_server.connect()
-
-
 def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
-    """Build one ad hoc network with the scenario's radio. Return it and its stations, which may still be joining."""
-    from mn_wifi.link import adhoc
+    """Build one ad hoc network for the scenario's radio. Return it and its stations, which may still be joining."""
+    from mn_wifi.link import IntfWireless, adhoc
     from mn_wifi.net import Mac80211Hwsim
-    from mn_wifi.wmediumdConnector import snr
 
-    if request["custom"]:
-        net, stations = create(request, noise_th=request["noise"], mode="g", channel=1)
-        net.setPropagationModel(model="logDistance", exp=request["exponent"])
-    else:
-        net, stations = create(request, wmediumd_mode=snr, mode="g", channel=1)
-        net.start_wmediumd = start_wmediumd
+    net, stations = create(request, mode="g", channel=1)
     for station in stations:
         station.params.update(wlan=[INTERFACE], ip=None, ip6=None)  # the run assigns the addresses
     Mac80211Hwsim.start = staticmethod(add_radios)
     net.configureNodes()
-    # its arguments are those of `iw dev wlan0 ibss join`, in that order
-    cell = f"{request['cell']} beacon-interval {request['beacons']} mcast-rate {request['rate']:g}"
+    cell = f"{request['cell']} beacon-interval {request['beacons']}"  # the last arguments of `iw dev wlan0 ibss join`
     for station, (_, ip) in zip(stations, request["stations"]):
-        net.addLink(
-            station,
-            cls=adhoc,
-            intf=INTERFACE,
-            ssid=request["ssid"],
-            mode="g",
-            channel=1,
-            ht_cap="fixed-freq",
-            ibss=cell,
-            bitrates="legacy-2.4 " + " ".join(f"{rate:g}" for rate in request["rates"]),
-        )
-        if request["delay"]:
-            add_delay(station, request["delay"])
+        net.addLink(station, cls=adhoc, intf=INTERFACE, ssid=request["ssid"], ht_cap="fixed-freq", ibss=cell)
         station.intfs[0].ip = station.wintfs[0].ip = ip.partition("/")[0]  # for the prompt
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
-    time.sleep(request["beacons"] * 1.2e-3)  # wmediumd learns a station's radio and frequency from its first frame
-    stations[0].wintfs[0].setTXPowerWmediumd()  # which makes it recompute its path losses, if it has any
+    for call in ("setTxPower", "setRange", "setAntennaGain", "setAntennaHeight", "setChannel", "setMediumId"):
+        message = f"{call} has no effect, because the scenario's radio applies; set it there, or use a topology script"
+        setattr(IntfWireless, call, patches.refusal(message))
     return net, stations
-
-
-def add_delay(station: Any, seconds: float) -> None:
-    """Delay a station's outgoing frames with netem. Raises Failed."""
-    _, error, code = station.pexec(f"tc qdisc replace dev {INTERFACE} root netem limit 100000 delay {seconds:.6f}s")
-    if code:
-        raise Failed(f"radio.delay needs the kernel's module sch_netem ({error.strip()})")
 
 
 def read_script(path: str) -> dict[str, Any]:
@@ -228,7 +125,8 @@ def build_topology(request: dict[str, Any]) -> tuple[Any, list[Any]]:
         # the machine's Open vSwitch, which is the usual default, cannot see into the run's namespaces
         net, stations = create(request, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
         if problems := request["missing_for_access_points"]:
-            net.addAccessPoint = partial(refuse, problems[0])
+            net.addAccessPoint = patches.refusal(problems[0])
+        check_links(net)
         script["topology"](net, list(stations))
         if not all(station.wintfs for station in stations):
             raise Failed(f"{path}: the stations have no radios; call net.configureNodes(), then add their links")
@@ -236,8 +134,19 @@ def build_topology(request: dict[str, Any]) -> tuple[Any, list[Any]]:
     return net, stations
 
 
-def refuse(message: str, *_: Any, **__: Any) -> None:
-    raise Failed(message)
+def check_links(net: Any) -> None:
+    """Make `net.addLink` raise ValueError for the arguments that Mininet-WiFi would drop without a word."""
+    add_link = net.addLink
+
+    def checked(*nodes: Any, **options: Any) -> Any:
+        if "error_prob" in options and net.wmediumd_mode.__name__ != "error_prob":
+            raise ValueError('error_prob needs OPTIONS = {"wmediumd_mode": error_prob}')
+        is_open_cell = getattr(options.get("cls"), "__name__", "") == "adhoc" and not options.get("passwd")
+        if "bitrates" in options and not is_open_cell:
+            raise ValueError("bitrates works only for cls=adhoc without passwd; call the interface's set_bitrates")
+        return add_link(*nodes, **options)
+
+    net.addLink = checked
 
 
 @contextlib.contextmanager
@@ -257,164 +166,42 @@ def script_errors(path: str) -> Iterator[None]:
         raise Failed(f"{where}: raised {type(error).__name__} ({detail}); correct the script") from None
 
 
-def _syscall(number: int, *arguments: int) -> int:
-    result: int = ctypes.CDLL(None, use_errno=True).syscall(number, *arguments)
-    if result < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return result
-
-
-def enlarge_buffers(pid: int) -> None:
-    """Enlarge the receive buffers of a process's netlink sockets, with pidfd_getfd(2). Raises OSError."""
-    process = _syscall(PIDFD_OPEN, pid, 0)
-    try:
-        for name in os.listdir(f"/proc/{pid}/fd"):
-            if not os.readlink(f"/proc/{pid}/fd/{name}").startswith("socket:"):
-                continue
-            copy = _syscall(PIDFD_GETFD, process, int(name), 0)
-            with socket.socket(fileno=copy) as sock:
-                if sock.family == socket.AF_NETLINK:
-                    sock.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
-    finally:
-        os.close(process)
-
-
-def enlarge_wmediumd_buffers() -> list[str]:
-    """Keep wmediumd from losing frames, as it does with 20 stations or more. Returns a note if that fails."""
-    from mn_wifi.wmediumdConnector import w_server
-
-    try:
-        if w_server.connected:
-            enlarge_buffers(struct.unpack("3i", w_server.sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
-    except OSError as error:
-        return [f"wmediumd may lose frames: its buffer could not be enlarged ({error.strerror}), which needs Linux 5.6"]
-    return []
-
-
-# ---- describing a user's network -----------------------------------------------------------------
-def interface(net: Any, station: Any) -> dict[str, Any]:
-    """Return the fields of `plan.Interface` for a station's node. Raises Failed."""
-    radios = {radio.name: type(radio).__name__ for radio in station.wintfs.values()}
-    linked = [name for name, mode in radios.items() if mode != "managed" or net.aps]
-    name = station.params.get("roamcast_interface") or next(iter(linked), None)
-    if name is None:
-        raise Failed(
-            f"station {station} has no ad hoc or mesh link, and there is no access point; add one, such as "
-            f"net.addLink({station}, cls=adhoc, intf='{station}-wlan0')"
-        )
-    link = json.loads(station.pexec(["ip", "-json", "address", "show", "dev", name])[0] or "[{}]")[0]
-    ips = [one["local"] for one in link.get("addr_info", ()) if one["family"] == "inet"]
-    if not ips:
-        raise Failed(
-            f"station {station} has no interface {name} with an IPv4 address; give it one, or name another interface "
-            "in the station's parameter roamcast_interface"
-        )
-    beneath = [] if name in radios or name in station.intfNames() else linked
-    access_points = {}
-    if radios.get(name) == "managed":
-        access_points = {
-            radio.mac.lower(): str(node) for node in net.aps for radio in node.wintfs.values() if radio.mac
-        }
-    return {
-        "name": name,
-        "mac": link.get("address", "").replace(":", ""),
-        "ip": ips[0],
-        "radios": beneath,
-        "wired": name not in radios and not beneath,
-        "ad_hoc": radios.get(name) == "adhoc",
-        "access_points": access_points,
-    }
-
-
-def position(station: Any) -> list[float] | None:
-    """Return [x, y, z] in meters, or None for a station without a position."""
-    place = getattr(station, "position", None)
-    return None if place is None else [*map(float, place), 0.0][:3]
-
-
-def survey(net: Any, stations: list[Any]) -> dict[str, Any]:
-    """Return the stations' positions, and either the medium's settings or why the links are "unknown" (links.py)."""
-    from mn_wifi.propagationModels import PropagationModel as model
-
-    state: dict[str, Any] = {"places": [position(station) for station in stations]}
-    if unknown := next(unknown_link_reasons(net, stations), None):
-        return {**state, "unknown": unknown}
-    radios = [station.wintfs[0] for station in stations]
-    state["cells"] = [f"{radio.freq} {radio.ssid}" for radio in radios]
-    if net.wmediumd_mode.__name__ == "error_prob":
-        number = {station: k for k, station in enumerate(stations)}
-        return {**state, "errors": [[number[a.node], number[b.node], float(p)] for a, b, p in net.wlinks]}
-    return {
-        **state,
-        "radios": [[int(radio.txpower), int(radio.antennaGain), float(radio.freq)] for radio in radios],
-        "noise": int(net.noise_th),
-        "exponent": round(model.exp, 1) if model.model == "logDistance" else 2.0,
-        "system_loss": 1 if model.model == "logDistance" else int(model.sL),
-    }
-
-
-def unknown_link_reasons(net: Any, stations: list[Any]) -> Iterator[str]:
-    """Yield the reasons why the hosts' radio links cannot be computed, or are not their only paths."""
-    from mn_wifi.propagationModels import PropagationModel as model
-    from mn_wifi.wmediumdConnector import w_server
-
-    for node in net.nameToNode.values():
-        if node not in stations and node not in net.controllers:
-            yield f"{node} may forward frames but runs no node"
-    for station in stations:
-        if [type(radio).__name__ for radio in station.wintfs.values()] != ["adhoc"] or len(station.intfs) > 1:
-            yield f"{station} has interfaces other than one ad hoc radio"
-        elif station.params.get("roamcast_interface") not in (None, station.wintfs[0].name):
-            yield f"the node of {station} does not use its radio directly"
-    mode = net.wmediumd_mode.__name__
-    if not w_server.connected or mode not in ("interference", "error_prob"):
-        yield "the network does not use wmediumd's mode interference or error_prob"
-    elif mode == "interference":
-        if model.model not in ("logDistance", "friis"):
-            yield f"the propagation model is {model.model}, not logDistance or friis"
-        if net.fading_cof:
-            yield "wmediumd draws random fading (fading_cof)"
-        yield from (f"{station} has no position" for station in stations if position(station) is None)
-
-
 # ---- during the run ------------------------------------------------------------------------------
-def check_wmediumd() -> None:
-    """Raise Failed if wmediumd has ended."""
-    from mn_wifi.wmediumdConnector import w_server
+class Stations:
+    """The hosts' stations. `interfaces` has the one that each node uses, if the user's script has chosen them."""
 
-    try:
-        if w_server.connected and not w_server.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
-            raise Failed("wmediumd has ended")
-    except BlockingIOError:
-        pass  # still connected
-    except OSError as error:
-        raise Failed(f"wmediumd has ended ({error.strerror})") from None
+    def __init__(self, net: Any, stations: list[Any], scripted: bool) -> None:
+        """Raises Failed."""
+        self.interfaces = [survey.interface(net, station) if scripted else None for station in stations]
+        self._stations = stations
+        self._survey = None
+        self._clients = {}  # by host, the radio with which it joins access points
+        self._next_look = 0.0  # s on the monotonic clock
+        if own := [interface for interface in self.interfaces if interface is not None]:
+            self._survey = survey.Survey(net, stations, own)
+            for host, interface in enumerate(own):
+                if interface["access_points"]:
+                    self._clients[host] = stations[host].getNameToWintf(interface["name"])
 
+    def first_survey(self) -> dict[str, Any]:
+        if self._survey is not None:
+            return self._survey.first()
+        return {"addresses": [survey.hardware_address(station, INTERFACE) for station in self._stations]}
 
-def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> None:
-    """Send station positions to wmediumd. Raises Failed."""
-    for number, x, y, z in places:
-        try:
-            stations[number].setPosition(f"{x:.3f},{y:.3f},{z:.3f}")
-        except (OSError, ValueError) as error:
-            raise Failed(f"wmediumd refused a position ({error})") from None
-
-
-def set_snrs(stations: list[Any], links: list[tuple[int, int, int]]) -> None:
-    """Send SNRs to wmediumd in one batch; Mininet-WiFi's own call waits for each reply. Raises Failed."""
-    from mn_wifi.wmediumdConnector import w_server
-
-    macs = [bytes.fromhex(station.wintfs[0].mac.replace(":", "")) for station in stations]
-    size = SNR_REPLY.size * len(links)
-    try:
-        w_server.sock.sendall(b"".join(SNR_REQUEST.pack(SNR_UPDATE, macs[a], macs[b], snr) for a, b, snr in links))
-        replies = w_server.sock.recv(size, socket.MSG_WAITALL)
-    except OSError as error:
-        raise Failed(f"wmediumd has ended ({error.strerror})") from None
-    if len(replies) < size:
-        raise Failed("wmediumd has ended")
-    if code := max(code for (code,) in SNR_REPLY.iter_unpack(replies)):
-        raise Failed(f"wmediumd refused an SNR (error {code})")
+    def update(self, at: list[tuple[int, float, float, float]], started: list[int]) -> dict[str, Any]:
+        """Move stations, have those that were off rejoin their access points, and return a survey. Raises Failed."""
+        own_wmediumd.check()
+        for host, x, y, z in at:
+            self._stations[host].setPosition(f"{x:.3f},{y:.3f},{z:.3f}")
+        patches.joining.update(self._clients[host] for host in started if host in self._clients)
+        if time.monotonic() >= self._next_look:
+            self._next_look = time.monotonic() + JOIN_INTERVAL
+            for radio in self._clients.values():
+                if radio in patches.joining:
+                    patches.keep_joining(radio)
+        if self._survey is not None:
+            return self._survey.take()
+        return {"places": [survey.position(station) for station in self._stations]}
 
 
 def receive(channel: socket.socket) -> dict[str, Any]:
@@ -439,34 +226,27 @@ def reporting(channel: socket.socket) -> Iterator[None]:
         channel.send(json.dumps({"failed": message}).encode())
 
 
-def send_namespace(channel: socket.socket, node: Any, message: dict[str, Any]) -> None:
-    """Send a message with the descriptor of a node's network namespace."""
-    with open(f"/proc/{node.pid}/ns/net") as namespace:
+def send_namespace(channel: socket.socket, pid: object, message: dict[str, Any]) -> None:
+    """Send a message with the descriptor of a process's network namespace."""
+    with open(f"/proc/{pid}/ns/net") as namespace:
         socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
 
 
-def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool, scripted: bool) -> None:
-    """Send the stations to the run and serve its requests.
-
-    `custom` is true if the user controls the network, and `scripted` if the user has also built it.
-    """
+def serve(channel: socket.socket, net: Any, stations: list[Any], scripted: bool) -> None:
+    """Send the stations to the run and serve its requests. `scripted` is true if the user has built the network."""
     with reporting(channel), contextlib.suppress(ConnectionError):
-        notes = enlarge_wmediumd_buffers()
-        for access_point in net.aps:
-            for radio in access_point.wintfs.values():
-                if type(radio).__name__ == "master":  # further SSIDs share its radio
-                    send_namespace(channel, access_point, {"access_point": radio.name})
+        with _lock:
+            hosts = Stations(net, stations, scripted)
+            first = {
+                "survey": hosts.first_survey() | {"notes": own_wmediumd.prepare()},
+                "unsupported": list(survey.unsupported(net)),
+            }
         for number, station in enumerate(stations):
-            message = {"station": number, "notes": notes, "interface": interface(net, station) if scripted else None}
-            send_namespace(channel, station, message)
+            send_namespace(channel, station.pid, {"station": number, "interface": hosts.interfaces[number]})
+        send_namespace(channel, "self", first)
         while request := receive(channel):
             with _lock:
-                check_wmediumd()
-                if custom:
-                    move(stations, request["at"])
-                elif request["snrs"]:
-                    set_snrs(stations, request["snrs"])
-                reply = {"survey": survey(net, stations) if custom else None}
+                reply = {"survey": hosts.update(request["at"], request["started"])}
             channel.send(json.dumps(reply).encode())
 
 
@@ -508,16 +288,10 @@ def main(*descriptors: int) -> None:
     os.dup2(2, 1)  # what Mininet-WiFi prints goes to the log
     with reporting(channel):
         request = receive(channel)
-        load(request["imports"])
+        load()
         net, stations = build_topology(request) if request["topology"] else build(request)
-        serving = threading.Thread(
-            target=serve, args=(channel, net, stations, request["custom"], bool(request["topology"]))
-        )
+        serving = threading.Thread(target=serve, args=(channel, net, stations, bool(request["topology"])))
         serving.start()
         if listeners:
             prompt(net, listeners[0])  # in the main thread, which gets the signals
         serving.join()
-
-
-if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))

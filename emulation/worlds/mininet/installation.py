@@ -3,40 +3,21 @@
 `roamcast.mininet` loads this file into a user's script, so it needs only the standard library of Python 3.11.
 """
 
-import contextlib
 import os
 import shutil
-import signal
 import site
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
-from typing import Any, NamedTuple
 
 from roamcast.emulation.linux import programs
 from roamcast.util import user_cache
 
-
-class Source(NamedTuple):
-    """A program that is in no package registry, at the commit that we test."""
-
-    name: str
-    url: str
-    commit: str
-
-    def folder(self) -> Path:
-        """Return the place of its files in the user's cache."""
-        return user_cache.folder() / "mininet" / f"{self.name}-{self.commit[:9]}"
-
-
-# Mininet-WiFi 2.7 as of 2025-11-19. Its last tag (2.4.3) dates from 2020 and needs an older Python.
-MININET_WIFI = Source(
-    "mininet-wifi", "https://github.com/intrig-unicamp/mininet-wifi", "eaa5accbddee4f43d5743fabf6748ef5d4d75608"
-)
-WMEDIUMD = Source("wmediumd", "https://github.com/ramonfontes/wmediumd", "1ea88d531556bf8e85466a8a0820b29a1d303857")
-# A user's own clones are found here without any variable, because sudo drops those.
-FOLDER = Path("/opt")
+# Mininet-WiFi is in no package registry. This is 2.7 as of 2025-11-19; its last tag, 2.4.3, needs an older Python.
+URL = "https://github.com/intrig-unicamp/mininet-wifi"
+COMMIT = "eaa5accbddee4f43d5743fabf6748ef5d4d75608"
+# A user's own clone is found here without any variable, because sudo drops those.
+OWN_CLONE = Path("/opt/mininet-wifi")
 SETUP_ADVICE = "run `roamcast setup mininet`"
 DEBIAN_PACKAGES = {
     "iw": "iw",
@@ -47,27 +28,27 @@ DEBIAN_PACKAGES = {
     "pgrep": "procps",
     "mnexec": "mininet",
 }
-ACCESS_POINT_PACKAGES = {"hostapd": "hostapd", "brctl": "bridge-utils", "iwconfig": "wireless-tools"}
-WMEDIUMD_TRIAL = 0.5  # seconds for which wmediumd must stay up
+ACCESS_POINT_PACKAGES = {"hostapd": "hostapd", "brctl": "bridge-utils"}
+OPTIONAL_PACKAGES = {"ping": "iputils-ping", "wpa_supplicant": "wpasupplicant"}  # for the prompt, and for WPA
 IMPORTS = Path(__file__).with_name("lazy_imports.py")
 _MODULE_NAMES = {"mn_wifi": "Mininet-WiFi", "mininet": "Mininet"}
 _PRINT_ABSENT = "import importlib.util as u, sys; print(*(name for name in sys.argv[1:] if not u.find_spec(name)))"
 
 
-def clone_folders() -> dict[str, str]:
-    """Return the folder that is added to each search path: the one in the user's cache, or else that in FOLDER."""
+def cache_folder() -> Path:
+    """Return the place of Mininet-WiFi's files in the user's cache."""
+    return user_cache.folder() / "mininet" / f"mininet-wifi-{COMMIT[:9]}"
 
-    def clone(source: Source) -> Path:
-        return source.folder() if os.path.isdir(source.folder()) else FOLDER / source.name
 
-    return {"PYTHONPATH": str(clone(MININET_WIFI)), "PATH": str(clone(WMEDIUMD) / "wmediumd")}
+def clone_folder() -> Path:
+    """Return the folder that is added to Python's search path: the one in the user's cache, or else OWN_CLONE."""
+    return cache_folder() if os.path.isdir(cache_folder()) else OWN_CLONE
 
 
 def environment(cwd: Path) -> dict[str, str]:
-    """Return the environment for Mininet-WiFi, with the search paths of a caller in `cwd`, followed by the clones."""
+    """Return the environment for Mininet-WiFi, with the search paths of a caller in `cwd`, followed by the clone."""
     search_folders = programs.search_folders(cwd)
-    for name, folder in clone_folders().items():
-        search_folders.setdefault(name, []).append(folder)
+    search_folders.setdefault("PYTHONPATH", []).append(str(clone_folder()))
     return {
         **{name: os.pathsep.join(folders) for name, folders in search_folders.items()},
         "PYTHONUSERBASE": site.getuserbase(),
@@ -94,33 +75,25 @@ def find_python(cwd: Path) -> tuple[str, list[str]]:
     return min(absent.items(), key=lambda item: ("mn_wifi" in item[1], len(item[1])))
 
 
-def find_wmediumd(cwd: Path) -> str | None:
-    """Return the path of the wmediumd that a caller in `cwd` would get, or None."""
-    return shutil.which("wmediumd", path=environment(cwd)["PATH"])
-
-
-def _inspect() -> tuple[list[str], dict[Source, str]]:
-    """Return the names of the absent parts, and a message with its fix for each source that does not start."""
+def _inspect() -> tuple[list[str], list[str]]:
+    """Return the names of the absent parts, and a message with its fix if Mininet-WiFi does not start."""
     cwd = Path.cwd()
     python, modules = find_python(cwd)
-    absent = [name for module, name in _MODULE_NAMES.items() if module in modules]
-    faults = {}
-    if not modules and (fault := _import_fault(python, cwd)):
-        advice = _advice("PYTHONPATH", "mn_wifi", cwd)
-        faults[MININET_WIFI] = f"{python} cannot import Mininet-WiFi ({fault}); {advice}"
-    if (wmediumd := find_wmediumd(cwd)) is None:
-        absent.append("wmediumd")
-    elif fault := _wmediumd_fault(wmediumd, cwd):
-        faults[WMEDIUMD] = f"{wmediumd} does not start ({fault}); {_advice('PATH', 'wmediumd', cwd)}"
-    return absent, faults
+    if modules:
+        return [name for module, name in _MODULE_NAMES.items() if module in modules], []
+    result = _run([python, "-c", IMPORTS.read_text()], cwd)
+    if not result.returncode:
+        return [], []
+    fault = result.stderr.strip().rpartition("\n")[2] or f"exit code {result.returncode}"
+    return [], [f"{python} cannot import Mininet-WiFi ({fault}); {_advice(cwd)}"]
 
 
 def missing() -> list[str]:
-    """Return one message for all absent parts, and one for each that does not start, each with its fix."""
+    """Return one message for all absent parts, and one if Mininet-WiFi does not start, each with its fix."""
     absent, faults = _inspect()
     absent += [program for program in DEBIAN_PACKAGES if programs.which(program) is None]
     problems = [f"world mininet needs {', '.join(absent)}; {SETUP_ADVICE}"] if absent else []
-    return [*problems, *faults.values()]
+    return [*problems, *faults]
 
 
 def missing_for_access_points() -> list[str]:
@@ -129,56 +102,19 @@ def missing_for_access_points() -> list[str]:
     return [f"a network with access points needs {', '.join(absent)}; {SETUP_ADVICE}"] if absent else []
 
 
-def unusable_sources() -> list[Source]:
-    """Return those of Mininet-WiFi and wmediumd that are absent or do not start."""
+def needs_source() -> bool:
+    """Return whether Mininet-WiFi is absent or does not start."""
     absent, faults = _inspect()
-    sources = {"Mininet-WiFi": MININET_WIFI, "wmediumd": WMEDIUMD}
-    return [source for name, source in sources.items() if name in absent or source in faults]
+    return "Mininet-WiFi" in absent or bool(faults)
 
 
-def _advice(variable: str, name: str, cwd: Path) -> str:
-    """Return the fix for a broken part. One on the caller's search path `variable` would hide a new installation."""
-    for folder in programs.search_folders(cwd).get(variable, ()):
-        if os.path.exists(path := os.path.join(folder, name)):
+def _advice(cwd: Path) -> str:
+    """Return the fix for a broken Mininet-WiFi. One on the caller's search path would hide a new installation."""
+    for folder in programs.search_folders(cwd).get("PYTHONPATH", ()):
+        if os.path.exists(path := os.path.join(folder, "mn_wifi")):
             return f"remove {path}, and {SETUP_ADVICE}"
     return SETUP_ADVICE
 
 
-def _import_fault(python: str, cwd: Path) -> str | None:
-    result = _run([python, "-c", IMPORTS.read_text()], cwd)
-    return _last_line(result) if result.returncode else None
-
-
-def _wmediumd_fault(program: str, cwd: Path) -> str | None:
-    try:
-        result = _start_wmediumd(program, cwd)
-    except subprocess.TimeoutExpired:
-        return None
-    except OSError as error:
-        return error.strerror
-    if result.returncode == -signal.SIGABRT:
-        return "it aborts, as it does if Ubuntu's compiler has built it without -U_FORTIFY_SOURCE"
-    # It exits with 1 if mac80211_hwsim is not loaded.
-    return None if result.returncode in (0, 1) else _last_line(result)
-
-
-def _start_wmediumd(program: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    """Start wmediumd with an error table, as a run does. Raises TimeoutExpired if it stays up, and OSError."""
-
-    def leave_radios_alone() -> None:
-        with contextlib.suppress(OSError):  # whoever may not do this may not become their medium either
-            os.unshare(os.CLONE_NEWNET)
-
-    with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "config").write_text('ifaces: { ids = ["02:00:00:00:00:00"]; };')
-        Path(folder, "errors.ax").write_text("-90" + " 0" * 12)
-        command = [program, "-c", f"{folder}/config", "-x", f"{folder}/errors."]
-        return _run(command, cwd, timeout=WMEDIUMD_TRIAL, preexec_fn=leave_radios_alone)
-
-
-def _run(command: list[str], cwd: Path, **options: Any) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, cwd="/", env=environment(cwd), input="", capture_output=True, text=True, **options)
-
-
-def _last_line(result: subprocess.CompletedProcess[str]) -> str:
-    return result.stderr.strip().rpartition("\n")[2] or f"exit code {result.returncode}"
+def _run(command: list[str], cwd: Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, cwd="/", env=environment(cwd), input="", capture_output=True, text=True)

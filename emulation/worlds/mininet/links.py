@@ -1,7 +1,8 @@
-"""The radio links of a user's network: computed as wmediumd does, and checked against what the stations receive.
+"""The links between the hosts of a script's network, from which the analysis computes the physical bound.
 
-A script can change a network in ways that Mininet-WiFi does not know about. If the frames contradict the computed
-links, the links count as unknown, and the run has no physical bound.
+One rule covers ad hoc cells, meshes, access points and cables: a host has a link to another if its frames can get there
+without the help of a third node. Access points, switches and the radios of a mesh may pass them on. A station counts as
+linked to every access point in range, because it could join it.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -10,60 +11,30 @@ from typing import Any
 import numpy as np
 
 from roamcast.emulation.radio.link_records import LinkRecords
-from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, REFERENCE_LOSS
-from roamcast.topologies.scenario.schema.radio import LINK_EXISTS
+from roamcast.topologies.scenario.schema.radio import LINK_EXISTS, LINK_STRONG
 
-CHANNEL_1 = 2.412  # GHz
-LINGER = 1.0  # s after a link has ended in which its frames may still be read
-SIGNIFICANCE = 1e-6  # a series of losses with this probability contradicts a link
-MAX_DELIVERY = 0.75  # highest delivery probability assumed for that, because frames also interfere
-
-
-def delivery(survey: Mapping[str, Any]) -> np.ndarray:
-    """Return the broadcast delivery probabilities of a `driver.survey`, by sender (row) and receiver (column)."""
-    cells = np.array(survey["cells"])
-    if "errors" in survey:
-        probability = np.zeros((len(cells), len(cells)))
-        for a, b, error in survey["errors"]:
-            probability[a, b] = probability[b, a] = round(1.0 - error, 6)
-    else:
-        places = np.array(survey["places"])
-        power, gain, frequency = np.array(survey["radios"]).T
-        distance = np.maximum(np.linalg.norm(places[:, None] - places, axis=2), 1e-3)
-        loss = REFERENCE_LOSS + 20 * np.log10(frequency / CHANNEL_1) + 10 * np.log10(survey["system_loss"])
-        loss = np.trunc(loss + 10 * survey["exponent"] * np.log10(distance))
-        # wmediumd keeps one value per pair: the one for the power of the later station
-        later = np.tril((power + gain)[:, None] + gain - loss - survey["noise"] >= MIN_SNR)
-        probability = (later | later.T).astype(float)
-    probability[cells[:, None] != cells] = 0.0
-    np.fill_diagonal(probability, 0.0)
-    return probability
+type Ports = Sequence[Mapping[str, Any]]  # the network's interfaces, as in survey.py
 
 
 class Links:
-    """Records the links like the simulator's `Neighborhood`, but from surveys."""
+    """Records the links like the simulator's `Neighborhood`. `of[sender]` has the hosts at their other ends."""
 
-    def __init__(
-        self, names: Sequence[str], now: Callable[[], float], record: Callable[..., None], down: Iterable[int] = ()
-    ) -> None:
-        shape = len(names), len(names)
-        self.of: list[tuple[int, ...]] = [()] * len(names)
-        self.unknown: str | None = None  # why the recorded links cannot be trusted
-        self._names = names
-        self._now = now
-        self._recorded = LinkRecords(len(names), record)
+    def __init__(self, hosts: int, record: Callable[..., None], down: Iterable[int] = ()) -> None:
+        self.of: list[tuple[int, ...]] = [()] * hosts
+        self._recorded = LinkRecords(hosts, record)
         self._down = set(down)
-        self._delivery = np.zeros(shape)
-        self._current = np.zeros(shape)  # as `_delivery`, but 0 unless the link is up
-        self._last = np.zeros(shape)  # s: when frames could last get through
-        self._silence = np.ones(shape)  # the probability of losing all broadcasts since the last that arrived
+        self._ports: Ports = []
+        self._hops = np.zeros((0, 0))
+        self._quality = np.zeros((hosts, hosts))
 
-    def follow(self, survey: Mapping[str, Any]) -> None:
-        """Update the links from a `driver.survey`."""
-        self.unknown = self.unknown or survey.get("unknown")
-        self._last[self._delivery > 0] = self._now()
-        self._delivery = np.zeros_like(self._delivery) if self.unknown else delivery(survey)
-        self._refresh()
+    def follow(self, ports: Ports, delivery: np.ndarray, frequencies: Sequence[int]) -> None:
+        """Update the links from the delivery probabilities between the radios, and from their frequencies (MHz)."""
+        probabilities = single_hops(ports, delivery, frequencies)
+        hops = np.select([probabilities >= LINK_STRONG, probabilities >= LINK_EXISTS], [LINK_STRONG, LINK_EXISTS])
+        if ports != self._ports or not np.array_equal(hops, self._hops):
+            self._ports = ports
+            self._hops = hops
+            self._refresh()
 
     def up(self, host: int) -> None:
         self._down.discard(host)
@@ -73,29 +44,63 @@ class Links:
         self._down.add(host)
         self._refresh()
 
-    def sent(self, sender: int) -> None:
-        """Account for a broadcast by `sender`."""
-        for receiver in np.flatnonzero(self._silence[sender] < SIGNIFICANCE).tolist():
-            self._invalidate(receiver, "did not hear", sender)
-        self._silence[sender] *= 1.0 - np.minimum(self._current[sender], MAX_DELIVERY)
-
-    def heard(self, sender: int, receiver: int) -> None:
-        """Account for a received frame."""
-        self._silence[sender, receiver] = 1.0
-        if not self._delivery[sender, receiver] and self._now() - self._last[sender, receiver] > LINGER:
-            self._invalidate(receiver, "heard", sender)
-
-    def _invalidate(self, receiver: int, verb: str, sender: int) -> None:
-        self.unknown = self.unknown or (
-            f"host {self._names[receiver]} {verb} host {self._names[sender]} at {self._now():.1f} s, which "
-            "contradicts Mininet-WiFi's settings"
-        )
-
     def _refresh(self) -> None:
-        current = np.where(self._delivery >= LINK_EXISTS, self._delivery, 0.0)
-        down = list(self._down)
-        current[down, :] = current[:, down] = 0.0
-        for sender, receiver in np.argwhere(current != self._current).tolist():
-            self._recorded.update(sender, receiver, float(current[sender, receiver]))
+        is_on = np.array([port["host"] not in self._down for port in self._ports], dtype=bool)
+        quality = np.zeros_like(self._quality)
+        for level in (LINK_EXISTS, LINK_STRONG):  # a path is as weak as its weakest hop
+            hops = (self._hops >= level) & is_on[:, None] & is_on
+            quality[host_links(self._ports, hops, len(quality))] = level
+        for sender, receiver in np.argwhere(quality != self._quality).tolist():
+            self._recorded.update(sender, receiver, float(quality[sender, receiver]))
         self.of[:] = [tuple(sorted(receivers)) for receivers in self._recorded.up]
-        self._current = current
+        self._quality = quality
+
+
+def single_hops(ports: Ports, delivery: np.ndarray, frequencies: Sequence[int]) -> np.ndarray:
+    """Return the probability that a frame gets from each port (row) to each other, over the air or a cable."""
+    result = np.zeros((len(ports), len(ports)))
+    on_air = [number for number, port in enumerate(ports) if port["radio"] is not None]
+    radios = np.array([ports[number]["radio"] for number in on_air], dtype=int)
+    kinds = np.array([ports[number]["kind"] for number in on_air], dtype=object)
+    cells = np.array([ports[number]["cell"] for number in on_air], dtype=object)
+    channels = np.array(frequencies)[radios]
+    one_way = delivery[np.ix_(radios, radios)]
+    both_ways = np.minimum(one_way, one_way.T)
+
+    in_one_cell = (kinds[:, None] == kinds) & (cells[:, None] == cells) & (channels[:, None] == channels)
+    can_join = (kinds == "client")[:, None] & (kinds == "access_point")
+    is_ad_hoc = in_one_cell & (kinds == "adhoc")
+    needs_handshake = in_one_cell & (kinds == "mesh") | can_join | can_join.T
+    result[np.ix_(on_air, on_air)] = np.select([is_ad_hoc, needs_handshake], [one_way, both_ways])
+    for number, port in enumerate(ports):
+        if port["peer"] is not None:
+            result[number, port["peer"]] = 1.0
+    return result
+
+
+def host_links(ports: Ports, hops: np.ndarray, hosts: int) -> np.ndarray:
+    """Return which host (row) has a link to which, given which port reaches which in a single hop."""
+    bridges = np.array([port["bridge"] for port in ports], dtype=object)
+    is_bridged = np.array([port["bridge"] is not None for port in ports], dtype=bool)
+    is_isolated = np.array([port["isolated"] for port in ports], dtype=bool)
+    passes_on = (bridges[:, None] == bridges) & is_bridged & ~(is_isolated[:, None] & is_isolated)
+    np.fill_diagonal(passes_on, [port["forwards"] for port in ports])
+    next_hops = _compose(passes_on, hops)
+
+    uses = np.zeros((hosts, len(ports)), dtype=bool)
+    for number, port in enumerate(ports):
+        if port["used"]:
+            uses[port["host"], number] = True
+    reached = latest = _compose(uses, hops)
+    while latest.any():
+        latest = _compose(latest, next_hops) & ~reached
+        reached = reached | latest
+    links = _compose(reached, uses.T)
+    np.fill_diagonal(links, False)
+    return links
+
+
+def _compose(first: np.ndarray, second: np.ndarray) -> np.ndarray:
+    """Return the product of two boolean matrices. NumPy multiplies floats far faster."""
+    product: np.ndarray = first.astype(np.float32) @ second.astype(np.float32) > 0
+    return product

@@ -8,22 +8,29 @@ import fcntl
 import os
 import socket
 from pathlib import Path
+from typing import Any
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, programs
 from roamcast.emulation.realtime.ipc import Channel
-from roamcast.emulation.realtime.plan import Interface, Plan
+from roamcast.emulation.realtime.plan import Interface, Network, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
-from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import driver, installation, prompt, snr
-from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, path_loss, supported_rate
-from roamcast.topologies.scenario.schema.radio import UnitDiskRadio
+from roamcast.emulation.worlds.hwsim import frames, radio
+from roamcast.emulation.worlds.mininet import driver, installation, medium_socket, prompt
+from roamcast.emulation.worlds.mininet.updates import PositionUpdates
 
 LOCK = Path("/run/lock/roamcast-mininet")
-DRIVER = Path(__file__).with_name("driver.py")
-BSSID = "02:72:6f:61:6d:63"
-BEACONS = 1000  # interval in units of 1.024 ms; long, because hwsim radios never suppress their beacons
+# The driver gets its modules as text, because its mounts may hide our folder. Their packages would need our libraries.
+DRIVER_MODULES = ("lazy_imports", "patches", "own_wmediumd", "survey", "driver")
+DRIVER_PROGRAM = """
+import sys, types
+package = sys.modules["{package}"] = types.ModuleType("{package}")
+for name, text in {sources!r}:
+    module = sys.modules["{package}." + name] = types.ModuleType("{package}." + name)
+    setattr(package, name, module)
+    exec(compile(text, name + ".py", "exec"), vars(module))
+package.driver.main(*map(int, sys.argv[1:]))
+"""
 BUILD_TIMEOUT = 60.0  # s
 BUILD_TIMEOUT_PER_HOST = 10.0  # s
 MOUNTS = (("proc", "/proc"), ("sysfs", "/sys"), ("debugfs", "/sys/kernel/debug"), ("tmpfs", "/run"))
@@ -39,34 +46,42 @@ def missing() -> list[str]:
 
 
 def begin(plan: Plan) -> None:
-    """Create the stations, and set `plan.stations`, `plan.access_points` and `plan.network`. Raises Failed."""
+    """Have the stations created, and set `plan.network` and `plan.interfaces`. Raises Failed."""
     _acquire_lock()
     custom = plan.scenario.mininet
     if custom and custom.attached:
-        plan.network = _connect_script(custom.attached)
+        channel = _connect_script(custom.attached)
     else:
         interpreter, _ = installation.find_python(plan.cwd)
-        _, plan.network = fork(lambda channel: _exec_driver(interpreter, plan, channel))
-        plan.network.send(_build_request(plan))
+        _, channel = fork(lambda channel: _exec_driver(interpreter, plan, channel))
+        channel.send(_build_request(plan))
     timeout = BUILD_TIMEOUT + BUILD_TIMEOUT_PER_HOST * plan.hosts
+    stations = []
     for host in range(plan.hosts):
-        while (reply := plan.network.receive(timeout)) and "access_point" in reply:
-            plan.access_points.append((plan.network.descriptors[0], reply["access_point"]))
-        if reply and reply.get("refused"):
-            raise Refused(reply["failed"])
-        if not reply or "station" not in reply:
-            raise Failed(
-                (reply or {}).get("failed")
-                or (
-                    f"Mininet-WiFi did not create the stations in {timeout:g} s; see hosts.log"
-                    if reply == {}
-                    else "Mininet-WiFi's process ended; see hosts.log"
-                )
-            )
-        plan.stations += plan.network.descriptors
-        plan.notes = reply.get("notes", [])
+        reply = _expect(channel, "station", timeout)
+        stations += channel.descriptors
         if custom and custom.script:
             plan.interfaces[host] = Interface(**reply["interface"])
+    reply = _expect(channel, "survey", timeout)
+    (namespace,) = channel.descriptors
+    has_medium = medium_socket.is_taken(namespace)
+    if has_medium and plan.scenario.batteries:
+        raise Refused("found batteries, but the script's wmediumd does not report energy; leave out one of the two")
+    if not has_medium and reply["unsupported"]:
+        raise Refused(f"{custom and custom.script}: {reply['unsupported'][0]}")
+    plan.network = Network(channel, namespace, stations, reply["survey"], has_medium)
+
+
+def _expect(channel: Channel, key: str, timeout: float) -> dict[str, Any]:
+    """Return the driver's next message, which must have `key` and come within `timeout` s. Raises Failed."""
+    reply = channel.receive(timeout)
+    if reply is None:
+        raise Failed("Mininet-WiFi's process ended; see hosts.log")
+    if "failed" in reply:
+        raise (Refused if reply.get("refused") else Failed)(reply["failed"])
+    if key not in reply:
+        raise Failed(f"Mininet-WiFi did not create the stations in {timeout:g} s; see hosts.log")
+    return reply
 
 
 def _connect_script(name: str) -> Channel:
@@ -97,38 +112,33 @@ def _acquire_lock() -> None:
 
 def _build_request(plan: Plan) -> dict[str, object]:
     """Return the driver's first message, which describes the network."""
-    table = plan.scenario.radio
     stations = [
         [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}"] for host in range(plan.hosts)
     ]
     request: dict[str, object] = {
-        "imports": installation.IMPORTS.read_text(),
         "missing_for_access_points": installation.missing_for_access_points(),
         "stations": stations,
-        "custom": plan.scenario.mininet is not None,
         "topology": plan.scenario.topology,
-        "ssid": "roamcast",
-        "cell": BSSID,
-        "beacons": BEACONS,
-        "rate": supported_rate(table.base_rate),
-        "rates": snr.rates(table),
-        "delay": table.delay,
+        "ssid": radio.NETWORK.decode(),
+        "cell": frames.BSSID.hex(":"),
+        "beacons": radio.BEACONS,
     }
     if plan.scenario.mininet:
-        assert isinstance(table, UnitDiskRadio)  # ensured by the scenario's validation
-        request["exponent"], request["noise"] = path_loss(table.range)
         request["positions"] = [position for _, *position in PositionUpdates(plan.movement).moved(0.0)]
     return request
+
+
+def driver_program() -> str:
+    """Return the text of a Python program that runs `driver.main` with the descriptors in its arguments."""
+    sources = [(name, Path(__file__).with_name(f"{name}.py").read_text()) for name in DRIVER_MODULES]
+    return DRIVER_PROGRAM.format(package=__package__, sources=sources)
 
 
 def _exec_driver(interpreter: str, plan: Plan, channel: Channel) -> None:
     """Replace this process with the driver, in new namespaces. Raises kernel.Unsupported and OSError."""
     descriptors = [channel.fileno()]
-    files = {}
-    if plan.scenario.mininet is None:
-        files[driver.CONFIG] = snr.LinkSnrs(Clock(), plan, lambda kind, **fields: None).config()
-        files[driver.ERROR_TABLE] = snr.error_table(plan.scenario.radio, plan.movement.link_table)
-    elif plan.scenario.mininet.cli:
+    program = driver_program()
+    if plan.scenario.mininet and plan.scenario.mininet.cli:
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(prompt.SOCKET)
         os.chmod(prompt.SOCKET, 0o600)  # the prompt runs commands as root
@@ -143,9 +153,7 @@ def _exec_driver(interpreter: str, plan: Plan, channel: Channel) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         kernel.mount(f"/proc/self/fd/{descriptor}", str(folder), "none", kernel.MS_BIND | kernel.MS_REC)
     os.chdir("/run")
-    for name, text in files.items():
-        Path(name).write_text(text)
     for descriptor in descriptors:
         os.set_inheritable(descriptor, True)
     environment = {**installation.environment(plan.cwd), "TMPDIR": "/run", "HOME": "/run"}
-    os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), *map(str, descriptors)], environment)
+    os.execve(interpreter, [interpreter, "-c", program, *map(str, descriptors)], environment)

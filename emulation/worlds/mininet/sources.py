@@ -1,6 +1,6 @@
-"""Fetching Mininet-WiFi and wmediumd into the user's cache, and compiling the latter.
+"""Fetching Mininet-WiFi into the user's cache. It is plain Python, and needs no build.
 
-A program's folder is named after its commit, and appears only when it is complete.
+Its folder is named after its commit, and appears only when it is complete.
 """
 
 import contextlib
@@ -12,32 +12,27 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from roamcast.emulation.linux import programs
-from roamcast.emulation.worlds.mininet.installation import MININET_WIFI, WMEDIUMD, Source
+from roamcast.emulation.worlds.mininet.installation import COMMIT, URL, cache_folder
 from roamcast.errors import RoamcastError
 from roamcast.util import user_cache
 
-DEBIAN_PACKAGES = {
-    MININET_WIFI.name: "git ca-certificates",
-    WMEDIUMD.name: "git ca-certificates make gcc pkg-config libc6-dev libevent-dev libconfig-dev libnl-genl-3-dev",
-}
-# With Ubuntu's default for _FORTIFY_SOURCE, wmediumd aborts when it reads an error table.
-COMPILER = "gcc -w -U_FORTIFY_SOURCE"
+DEBIAN_PACKAGES = ("git", "ca-certificates")
 STALL_TIMEOUT = 30  # s without data from a server
 
 
 class SourceError(RoamcastError):
-    """A program cannot be fetched or compiled. The message gives the reason and a remedy."""
+    """Mininet-WiFi cannot be fetched. The message gives the reason and a remedy."""
 
 
-def check_copy(source: Source, copy: Path) -> None:
+def check_copy(copy: Path) -> None:
     """Raise SourceError unless `copy` looks like a git repository."""
     if not ((copy / ".git").exists() or (copy / "objects").is_dir()):
-        raise SourceError(f"{copy}: found no git repository; make one with `git clone {source.url}`")
+        raise SourceError(f"{copy}: found no git repository; make one with `git clone {URL}`")
 
 
-def install(source: Source, copy: Path | None = None) -> None:
-    """Fill the source's `folder` anew, from its makers or from a local clone. Raises SourceError."""
-    folder = source.folder()
+def install(copy: Path | None = None) -> None:
+    """Fill `cache_folder` anew, from Mininet-WiFi's makers or from a local clone. Raises SourceError."""
+    folder = cache_folder()
     if os.pathsep in str(folder):
         raise SourceError(f"{folder}: a search path cannot hold a folder with a colon; {user_cache.ADVICE}")
     work = folder.with_suffix(".unfinished")
@@ -45,9 +40,7 @@ def install(source: Source, copy: Path | None = None) -> None:
         with _locked(folder.parent):
             shutil.rmtree(work, ignore_errors=True)
             work.mkdir()
-            _fetch(source, copy, work)
-            if source == WMEDIUMD and (problem := _call(work / "wmediumd", "make", f"CC={COMPILER}")):
-                raise SourceError(f"cannot compile wmediumd in {work} ({problem}); fix that and try again")
+            _fetch(copy, work)
             shutil.rmtree(folder, ignore_errors=True)
             work.rename(folder)
     except OSError as error:
@@ -56,32 +49,30 @@ def install(source: Source, copy: Path | None = None) -> None:
         ) from None
 
 
-def _fetch(source: Source, copy: Path | None, work: Path) -> None:
+def _fetch(copy: Path | None, work: Path) -> None:
     """Put the files of the pinned commit into `work`. Git verifies them against the commit's hash."""
     if copy is None:
-        origin = [source.url]
-        advice = (
-            f"check the network, or clone {source.url} on another machine and give that copy as --{source.name} DIR"
-        )
+        origin = [URL]
+        advice = f"check the network, or clone {URL} on another machine and give that copy as --mininet-wifi DIR"
     else:
         # A copy on a USB stick often belongs to another user. It is only read.
         origin = ["--upload-pack=git -c 'safe.directory=*' upload-pack", str(copy.resolve())]
-        advice = f"{copy} must be a clone of {source.url} that has this commit"
+        advice = f"{copy} must be a clone of {URL} that has this commit"
     give_up = ["-c", "http.lowSpeedLimit=1", "-c", f"http.lowSpeedTime={STALL_TIMEOUT}"]
     for arguments in (
         ["init", "--quiet", "--template="],
-        [*give_up, "fetch", "--quiet", "--depth=1", *origin, source.commit],
-        ["-c", "core.autocrlf=false", "checkout", "--quiet", source.commit],
+        [*give_up, "fetch", "--quiet", "--depth=1", *origin, COMMIT],
+        ["-c", "core.autocrlf=false", "checkout", "--quiet", COMMIT],
     ):
-        if problem := _call(work, "git", *arguments):
-            raise SourceError(f"cannot fetch commit {source.commit[:9]} of {source.name} ({problem}); {advice}")
+        if problem := _git(work, *arguments):
+            raise SourceError(f"cannot fetch commit {COMMIT[:9]} of Mininet-WiFi ({problem}); {advice}")
     shutil.rmtree(work / ".git")
 
 
-def _call(folder: Path, program: str, *arguments: str) -> str | None:
-    """Run a program in `folder`. Return the line that explains its failure, or None."""
-    if (path := programs.which(program)) is None:
-        return f"{program} is not installed"
+def _git(folder: Path, *arguments: str) -> str | None:
+    """Run git in `folder`. Return the line that explains its failure, or None."""
+    if (path := programs.which("git")) is None:
+        return "git is not installed"
     environment = {**os.environ, "LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0"}
     result = subprocess.run(
         [path, *arguments], cwd=folder, env=environment, input="", capture_output=True, text=True, errors="replace"

@@ -2,36 +2,32 @@
 
 import os
 import socket
+from contextlib import suppress
 
 from roamcast.emulation import addresses
-from roamcast.emulation.capture.sniffer import open_ring
 from roamcast.emulation.linux import netlink
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await_carrier
-from roamcast.emulation.worlds.mininet import monitors
-
-BLOCKS = 8  # of 256 KiB each, in the capture ring
-RETIRE = 50  # the ring's block timeout in ms
+from roamcast.emulation.worlds.mininet import interface_captures
 
 
 def make(plan: Plan, host: int) -> int:
-    """Enter the station, assign its addresses, and return the descriptor of a capture ring for its frames.
+    """Enter the station, and wait until it has joined its network. Raises NotJoined, SnifferError and OSError.
 
-    Raises NotJoined, SnifferError and OSError.
+    Returns the descriptor of a capture ring in a script's network. Otherwise the descriptor carries nothing, because
+    all radios share one socket.
     """
-    os.setns(plan.stations[host], os.CLONE_NEWNET)
+    assert plan.network is not None  # made by network.begin
+    namespace = plan.network.stations[host]
+    os.setns(namespace, os.CLONE_NEWNET)
     interface = plan.interface(host).name
-    try:
-        await_carrier(interface, JOIN_TIMEOUT)
-    except NotJoined:
-        if host not in plan.interfaces:  # a user's station may reach its access point later
-            raise
-    if host not in plan.ports and host not in plan.interfaces:  # a real device or a user's network has the addresses
-        address(plan, host)
-    monitors.add(interface)
-    sock, _ = open_ring(interface, BLOCKS, RETIRE)
-    sock.setblocking(False)
-    return sock.detach()
+    if host in plan.interfaces:
+        with suppress(NotJoined):  # it may reach an access point later
+            await_carrier(interface, JOIN_TIMEOUT)
+        return interface_captures.open_interface(interface)
+    await_carrier(interface, JOIN_TIMEOUT)
+    address(plan, host)
+    return namespace
 
 
 def address(plan: Plan, host: int) -> None:

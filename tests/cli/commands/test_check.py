@@ -31,9 +31,9 @@ def test_set_applies_to_every_scenario_and_warnings_name_the_file(tmp_path):
 
 
 def test_a_scenario_is_checked_for_another_world(tmp_path):
-    result = here("check", "fixed-network", "--world", "mininet", cwd=tmp_path)
+    result = here("check", "access-points", "--world", "hwsim", cwd=tmp_path)
     assert result.returncode == 2
-    assert 'in world "mininet", whose wmediumd has no rate above' in result.stderr
+    assert 'this table or its prompt in world "hwsim"' in result.stderr
 
 
 LEASED = """

@@ -29,7 +29,7 @@ def bare_machine(tmp_path, monkeypatch):
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
     monkeypatch.setattr(doctor, "_try_spark", list)  # this machine's Java is only a script
     monkeypatch.setattr(packages, "DEBIAN_TEMPLATE", tmp_path / "none")
-    monkeypatch.setattr(installation, "FOLDER", tmp_path / "opt")
+    monkeypatch.setattr(installation, "OWN_CLONE", tmp_path / "opt/mininet-wifi")
     for name, value in {
         "PATH": "bin",
         "JAVA_HOME": str(fake_java(tmp_path / "java", "17.0.1")),
@@ -79,7 +79,7 @@ def test_a_run_names_only_the_set_up_for_all_that_is_missing(tmp_path, monkeypat
     monkeypatch.setattr(radio, "_is_loaded", lambda: False)
     monkeypatch.setattr(uml, "DISK_SPACE", 0)
     parts, guest = here("run", "chain-5", "--world=mininet", "--no-analysis", cwd=tmp_path).stderr.splitlines()
-    assert parts.startswith("roamcast: world mininet needs Mininet-WiFi, Mininet, wmediumd, iw, ")
+    assert parts.startswith("roamcast: world mininet needs Mininet-WiFi, Mininet, iw, ")
     assert "needs a guest" in guest
     assert all(line.endswith("; run `roamcast setup mininet`") for line in (parts, guest))
 
@@ -88,7 +88,7 @@ def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
     cache.folder().mkdir(parents=True)
     install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24; from mininet.util import fmtBps")
     install(tmp_path / "lib/mininet/util.py")
-    for program in ("wmediumd", *installation.DEBIAN_PACKAGES):
+    for program in installation.DEBIAN_PACKAGES:
         install(tmp_path / "bin" / program)
     done = here(*DOCTOR, cwd=tmp_path)
     assert done.returncode == 0, done.stdout
@@ -96,7 +96,7 @@ def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
 
 def test_one_apt_command_installs_all_that_the_set_up_does_not(tmp_path):
     output = here(*DOCTOR, cwd=tmp_path).stdout
-    assert "access points needs hostapd, brctl, iwconfig; run `roamcast setup mininet`" in output
+    assert "access points needs hostapd, brctl; run `roamcast setup mininet`" in output
     [command] = [line.split() for line in output.splitlines() if "apt install" in line]
     assert {"gcc", "mosquitto", "babeld"} < set(command)
     assert len(set(command)) == len(command)
@@ -113,14 +113,13 @@ def test_the_apt_command_includes_kmod_until_a_guest_makes_it_unnecessary(tmp_pa
 
 @pytest.fixture
 def installed(tmp_path, monkeypatch) -> Path:
-    """Everything is in the fixed folder or in the system's. Returns wmediumd's path."""
+    """Everything is in the fixed folder or in the system's. Returns the path of iw."""
     monkeypatch.setattr(programs, "SYSTEM_PATH", (str(tmp_path / "system"),))
     for program in installation.DEBIAN_PACKAGES:
         install(tmp_path / "system" / program)
     install(tmp_path / "opt/mininet-wifi/mn_wifi/net.py")
     install(tmp_path / "opt/mininet-wifi/mininet/util.py")
-    install(wmediumd := tmp_path / "opt/wmediumd/wmediumd/wmediumd")
-    return wmediumd
+    return tmp_path / "system/iw"
 
 
 @pytest.fixture
@@ -149,8 +148,8 @@ def test_access_points_are_ready_only_with_their_world(tmp_path, installed, unlo
 
 def test_a_program_that_sudo_would_not_find_counts_as_missing(tmp_path, installed, unloaded_module):
     installed.unlink()
-    install(tmp_path / "bin/wmediumd")
-    assert "needs wmediumd" in here("doctor", "mininet", cwd=tmp_path).stdout
+    install(tmp_path / "bin/iw")
+    assert "needs iw" in here("doctor", "mininet", cwd=tmp_path).stdout
 
 
 @pytest.mark.parametrize("is_loaded", [False, True])
@@ -160,23 +159,7 @@ def test_without_root_a_built_guest_is_always_used(tmp_path, monkeypatch, unload
     assert here("doctor", "mininet", cwd=tmp_path).stdout.startswith("mininet (in the guest, in virtual time): ready")
 
 
-@pytest.mark.parametrize(
-    ("script", "fragment"),
-    [
-        ('case "$*" in *-x*) kill -ABRT $$ ;; esac', "-U_FORTIFY_SOURCE"),
-        ("echo no libconfig >&2; exit 127", "does not start (no libconfig); run `roamcast setup mininet`"),
-    ],
-)
-def test_a_wmediumd_that_does_not_start_is_named_before_the_run(tmp_path, installed, script, fragment):
-    cache.folder().mkdir(parents=True)
-    install(installed, f"#!/bin/sh\n{script}\n")
-    done = here("run", "chain-5", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
-    assert done.returncode == 2
-    assert fragment in done.stderr
-    assert not (tmp_path / "runs").exists()
-
-
-def test_any_other_import_error_is_quoted(tmp_path):
+def test_an_import_error_is_quoted(tmp_path):
     install(tmp_path / "lib/mn_wifi/net.py", "raise ValueError('broken')")
     install(tmp_path / "lib/mininet/util.py")
     output = here(*DOCTOR, cwd=tmp_path).stdout

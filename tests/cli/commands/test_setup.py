@@ -1,10 +1,9 @@
-"""`setup mininet` installs only what is missing. Small repositories stand for the real ones, and apt is recorded."""
+"""`setup mininet` installs only what is missing. A small repository stands for the real one, and apt is recorded."""
 
 import os
 import platform
 import shutil
 import venv
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -21,10 +20,12 @@ from tests.support.command import here
 from tests.support.guest import require_mininet
 
 pytestmark = [
-    pytest.mark.needs("git", "make"),
+    pytest.mark.needs("git"),
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs x86-64"),
 ]
-PROGRAMS = {**installation.DEBIAN_PACKAGES, **installation.ACCESS_POINT_PACKAGES, **uml.TOOLS}
+PROGRAMS = (
+    installation.DEBIAN_PACKAGES | installation.ACCESS_POINT_PACKAGES | installation.OPTIONAL_PACKAGES | uml.TOOLS
+)
 
 
 @pytest.fixture
@@ -59,8 +60,7 @@ def machine(tmp_path, monkeypatch):
     mininet_sources.publish(tmp_path / "makers", monkeypatch)
     venv.create(tmp_path / "python", symlinks=True)
     (tmp_path / "bin").mkdir()
-    for program in ("git", "make", "chmod"):
-        (tmp_path / "bin" / program).symlink_to(shutil.which(program))
+    (tmp_path / "bin/git").symlink_to(shutil.which("git"))
     add("sudo")
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -69,7 +69,7 @@ def machine(tmp_path, monkeypatch):
     monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
-    monkeypatch.setattr(installation, "FOLDER", tmp_path / "opt")
+    monkeypatch.setattr(installation, "OWN_CLONE", tmp_path / "opt/mininet-wifi")
     monkeypatch.setattr(radio, "load_module", lambda: state.module)
     monkeypatch.setattr(uml, "DISK_SPACE", 0)
     monkeypatch.setattr(packages, "DEBIAN_TEMPLATE", tmp_path / "none")
@@ -84,7 +84,9 @@ def machine(tmp_path, monkeypatch):
 def test_a_bare_machine_gets_what_was_announced_and_a_second_set_up_only_tries_it(machine):
     first = machine.run()
     assert (first.returncode, machine.steps) == (0, ["apt", "guest", "run"]), first.stderr
-    assert {"mininet", "iw", "hostapd", "libconfig-dev", "flex", "python-apt-common"} < set(machine.packages)
+    assert {"mininet", "iw", "hostapd", "iputils-ping", "wpasupplicant", "flex", "python-apt-common"} < set(
+        machine.packages
+    )
     assert f"1. install Debian's packages, as root: {' '.join(machine.packages)}\n" in first.stdout
     assert "sudo" not in first.stdout.splitlines()[-1]
     assert installation.missing() == []
@@ -96,7 +98,7 @@ def test_a_kernel_with_radios_needs_no_guest_but_sudo_which_must_find_the_cache(
     machine.module = radio.NEEDS_ROOT
     assert machine.run().stdout.splitlines()[-1].split()[::2] == ["sudo", "run", "--world"]
     assert machine.steps == ["apt", "sudo run"]
-    assert "flex" not in machine.packages
+    assert not {"flex", "gcc", "make", "wireless-tools"} & set(machine.packages)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "elsewhere"))
     assert "    sudo --preserve-env=XDG_CACHE_HOME " in machine.run().stdout
 
@@ -111,24 +113,24 @@ def test_without_sudo_root_is_asked_for_the_packages_and_the_guest_replaces_the_
 
 
 def test_an_interrupted_set_up_continues_with_a_local_copy(machine, tmp_path):
-    (tmp_path / "makers/wmediumd").rename(tmp_path / "copy")
-    assert "give that copy as --wmediumd DIR" in machine.run().stderr
-    second = machine.run("--wmediumd", "copy")
-    assert "  1. fetch wmediumd at commit " in second.stdout
+    (tmp_path / "makers/mininet-wifi").rename(tmp_path / "copy")
+    assert "give that copy as --mininet-wifi DIR" in machine.run().stderr
+    second = machine.run("--mininet-wifi", "copy")
+    assert "  1. fetch Mininet-WiFi at commit " in second.stdout
     assert (second.returncode, machine.steps) == (0, ["guest", "run"])
 
 
-def test_clones_in_opt_are_kept_and_a_broken_one_is_passed_over(machine, tmp_path):
+def test_a_clone_in_opt_is_kept_unless_it_is_broken(machine, tmp_path):
     shutil.copytree(tmp_path / "makers", tmp_path / "opt")
-    (broken := tmp_path / "opt/wmediumd/wmediumd/wmediumd").write_text("#!/bin/sh\nkill -ABRT $$\n")
-    broken.chmod(0o755)
     assert machine.run().returncode == 0
-    assert not installation.MININET_WIFI.folder().exists()
-    assert Path(installation.find_wmediumd(tmp_path)).is_relative_to(installation.WMEDIUMD.folder())
+    assert not installation.cache_folder().exists()
+    (tmp_path / "opt/mininet-wifi/mn_wifi/net.py").write_text("1 / 0")
+    assert machine.run().returncode == 0
+    assert installation.clone_folder() == installation.cache_folder()
 
 
 @pytest.mark.parametrize(
-    ("option", "fragment"), [("--wmediumd", "found no git repository"), ("--linux", "found no source tarball")]
+    ("option", "fragment"), [("--mininet-wifi", "found no git repository"), ("--linux", "found no source tarball")]
 )
 def test_a_wrong_copy_is_refused_before_anything_is_installed(machine, option, fragment):
     done = machine.run(option, "bin")

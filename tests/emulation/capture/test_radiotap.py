@@ -1,26 +1,31 @@
-"""The outcome of a sent frame, as a monitor reports it."""
-
-import struct
+"""The radiotap headers that the medium writes, as the analysis and scapy read them."""
 
 import pytest
+from scapy.layers.dot11 import RadioTap
 
-from roamcast.emulation.capture import radiotap
+from roamcast.emulation.capture import pcap, radiotap
+from tests.analysis.support.captures import decode_file
 
-DATA, BEACON = b"\x08" + bytes(23), b"\x80" + bytes(23)
+DATA = b"\x08" + bytes(23)
 
 
 @pytest.mark.parametrize(
-    ("options", "megabits"), [(0, 65), (1, 135), (4, 72.2), (5, 150), (2, 65)], ids=["20", "40", "short", "both", "20L"]
+    ("rate", "megabits"),
+    [
+        (1_000_000, 1),
+        (54_000_000, 54),
+        (radiotap.Mcs(7, wide=False, short_guard=False), 65),
+        (radiotap.Mcs(7, wide=True, short_guard=False), 135),
+        (radiotap.Mcs(15, wide=False, short_guard=True), 144.4),
+    ],
 )
-def test_the_rate_of_an_ht_frame_follows_its_width_and_guard_interval(options, megabits):
-    header = struct.pack("<2xHIHB3B", 14, 0xA8000, 0, 3, 7, options, 7)
-    assert radiotap.transmit_status(header + DATA) == (pytest.approx(megabits * 1e6, rel=1e-3), 3, False, DATA)
-
-
-def test_only_a_sent_beacon_with_one_retry_is_the_copy():
-    frames = [
-        radiotap.sent_header(6_000_000, 2412, retries, False) + frame
-        for retries, frame in ((1, BEACON), (0, BEACON), (1, DATA))
-    ]
-    frames.append(radiotap.header(6_000_000, 2412, 1) + BEACON)
-    assert list(map(radiotap.is_beacon_copy, frames)) == [True, False, False, False]
+def test_a_header_has_the_rate_and_either_the_signal_or_the_outcome(tmp_path, rate, megabits):
+    captures = pcap.Captures(tmp_path, [4], 1e9, bytes, pcap.RADIOTAP)
+    captures.note(0, 1.0, radiotap.header(rate, 2437, -71) + DATA)
+    captures.note(0, 2.0, radiotap.sent_header(rate, 2437, 3, failed=True) + DATA)
+    captures.flush()
+    received, sent = decode_file(tmp_path / "4.air.pcap").to_pylist()
+    assert [received["rate"], sent["rate"]] == pytest.approx([megabits * 1e6] * 2, rel=1e-3)
+    assert (received["signal"], sent["retries"], sent["failed"]) == (-71, 3, True)
+    seen = RadioTap(radiotap.header(rate, 2437) + DATA)
+    assert (seen.ChannelFrequency, bool(seen.ChannelFlags.CCK)) == (2437, megabits == 1)

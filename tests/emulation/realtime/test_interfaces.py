@@ -123,9 +123,14 @@ def test_a_flapping_interface_has_only_its_first_changes_noted(watched):
 
 def test_a_station_that_roams_has_its_access_points_recorded_and_its_outages_not_noted(watched):
     joined = []
-    watched._notify = lambda host, action, record, **fields: joined.extend(
-        fields.values() if record == "host_association" else ()
-    )
+    actions = set()
+
+    def notify(host, action, record, **fields):
+        actions.add(action)
+        if record == "host_association":
+            joined.append(fields["access_point"])
+
+    watched._notify = notify
     assert not watched.none_associated()
     watched._plan.interfaces[1] = Interface("sta1-wlan0", "", "", access_points={"aa": "ap1"})
     assert watched.none_associated()
@@ -133,3 +138,4 @@ def test_a_station_that_roams_has_its_access_points_recorded_and_its_outages_not
         watched.monitor.bssid = lambda bssid=bssid: bssid
         watched.change(second, up=bssid is not None)
     assert (joined, watched.notes(), watched.none_associated()) == (["ap1", None, "bb", None], [], False)
+    assert actions == {"roam", "plug", "nothing"}  # its radio stays on the air

@@ -174,8 +174,8 @@ def test_an_empty_battery_takes_its_host_down_and_ctrl_c_ends_the_medium(bench):
 
 def test_a_medium_that_fails_ends_the_run_with_its_reason(bench):
     bench = bench()
-    bench.events[2] = lambda: bench.children.ends[MEDIUM].send({"failed": "wmediumd has ended"})
-    with pytest.raises(Failed, match="ended at 2.0 s: wmediumd has ended"):
+    bench.events[2] = lambda: bench.children.ends[MEDIUM].send({"failed": "Mininet-WiFi has ended"})
+    with pytest.raises(Failed, match="ended at 2.0 s: Mininet-WiFi has ended"):
         bench.run()
 
 
@@ -201,17 +201,14 @@ def test_live_json_leads_to_the_namespace_of_each_host(bench, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("wmediumd", "rounds", "failure"),
+    ("rounds", "failure"),
     [
-        (False, [[(0, 1), (1, 0)], [(0, 2)]], None),
-        (True, [[(0, 1), (1, 0)]], None),  # wmediumd has no one-way links
-        (False, [[(0, 1), (1, 0), (0, 2), (2, 0)]], "host 0 hears host 2, which is out of its range"),
-        (False, [[(0, 1), (1, 0)]] * 8, "host 2 does not hear host 0"),
+        ([[(0, 1), (1, 0)], [(0, 2)]], None),
+        ([[(0, 1), (1, 0), (0, 2), (2, 0)]], "host 0 hears host 2, which is out of its range"),
+        ([[(0, 1), (1, 0)]] * 8, "host 2 does not hear host 0"),
     ],
 )
-def test_the_self_check_repeats_until_it_has_seen_each_link_in_its_direction(
-    bench, monkeypatch, wmediumd, rounds, failure
-):
+def test_the_self_check_repeats_until_it_has_seen_each_link_in_its_direction(bench, monkeypatch, rounds, failure):
     def fork(job, keep):
         pid, channel = bench.children.fork(job)
         channel.receive()
@@ -220,8 +217,7 @@ def test_the_self_check_repeats_until_it_has_seen_each_link_in_its_direction(
         return pid, channel
 
     bench = bench({"netns.self_check": True, "hosts.0.range": 250, "hosts.1.range": 110, "hosts.2.range": 10})
-    bench.plan.backend = replace(bench.plan.backend, wmediumd=wmediumd)
-    remaining = [[*pairs, (1, 2)] if not wmediumd else pairs for pairs in rounds]
+    remaining = [[*pairs, (1, 2)] for pairs in rounds]
     monkeypatch.setattr(supervisor, "fork", fork)
     monkeypatch.setattr(supervisor.probe, "run_round", lambda sockets, timeout: remaining.pop(0))
     if failure:

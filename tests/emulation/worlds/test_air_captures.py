@@ -155,18 +155,17 @@ def test_the_fades_are_the_shadowing_of_the_model(run):
     model = propagation_of(given.radio, given.movement(), given.run.seed)
     shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
     assert rows["fade"].std() > 1
-    # Signals are whole dB, and those of wmediumd are up to 0.16 s old.
-    assert (rows["fade"] - shadowing).abs().max() < (0.51 if given.run.world == "hwsim" else 1.0)
+    assert (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB
 
 
-def test_the_airtime_under_wmediumd_is_that_of_the_captured_attempts(mininet):
-    air = pd.concat(frames(mininet, f"captures/{host}.air.pcap") for host in range(3))
-    numbers = analyse_run(mininet).numbers
-    recorded = pd.DataFrame(runs.of_kind(mininet, "radio_traffic"))
-    assert recorded["airtime"].sum() == pytest.approx((air["airtime"] * (1 + air["retries"])).sum(), rel=1e-3)
-    assert recorded["ack_airtime"].sum() > 0
+def test_the_captures_have_the_frames_that_the_medium_counts(run):
+    air = pd.concat(frames(run, f"captures/{host}.air.pcap") for host in range(3))
+    numbers = analyse_run(run).numbers
+    recorded = pd.DataFrame(runs.of_kind(run, "radio_traffic")).sum(numeric_only=True)
+    assert air["retries"].count() == recorded["broadcasts"] + recorded["unicasts"]
+    assert air["retries"].sum() == recorded["retries"]
     assert numbers["airtime_share"] > numbers["first_attempt_airtime_share"]
-    assert math.isnan(numbers["energy"])
+    assert numbers["energy"] > 0 < numbers["busy_share"]
 
 
 @pytest.mark.parametrize("world", ["hwsim", "mininet"])

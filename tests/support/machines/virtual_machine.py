@@ -9,7 +9,6 @@ The disk in FOLDER is made on first use, and every boot starts from it afresh, w
 
 import contextlib
 import io
-import re
 import shutil
 import socket
 import subprocess
@@ -73,20 +72,13 @@ def write_disk(folder: Path) -> None:
 
 
 def _copy_mininet_wifi(root: Path) -> None:
-    """Copy the installed Mininet-WiFi and wmediumd into the root's fixed folder, with the libraries that it lacks."""
+    """Copy the installed Mininet-WiFi into the root's fixed folder."""
     python, absent = installation.find_python(Path.cwd())
-    wmediumd = installation.find_wmediumd(Path.cwd())
-    if "mn_wifi" in absent or wmediumd is None:
+    if "mn_wifi" in absent:
         return
     command = [python, "-c", "import mn_wifi; print(mn_wifi.__path__[0], end='')"]
     package = subprocess.check_output(command, env=installation.environment(Path.cwd()), text=True)
     shutil.copytree(package, root / "opt/mininet-wifi/mn_wifi")
-    (root / "opt/wmediumd/wmediumd").mkdir(parents=True)
-    shutil.copy(wmediumd, root / "opt/wmediumd/wmediumd")
-    libraries = root / "usr/lib/x86_64-linux-gnu"
-    for library in re.findall(r"=> (/\S+)", subprocess.check_output(["ldd", wmediumd], text=True)):
-        if not (libraries / Path(library).name).exists():
-            shutil.copy(library, libraries)
 
 
 class VirtualMachine:

@@ -121,11 +121,13 @@ def test_errors_name_the_key(load, text, message):
         load(text)
 
 
-def test_the_mininet_prompt_takes_positions_but_not_ranges(load):
-    prompt = {"run.world": "mininet", "mininet.cli": True}
-    assert positions(load(MODEL + "hosts.0.position = [1, 2]", prompt))[0] == [1, 2]
-    with pytest.raises(topologies.ScenarioError, match="groups.cars.range: .* script or prompt"):
-        load(MODEL + CARS, prompt)
+def test_a_mininet_script_takes_positions_but_not_ranges(load, tmp_path):
+    (tmp_path / "mine.py").touch()
+    script = {"run.world": "mininet", "mininet.topology": str(tmp_path / "mine.py")}
+    assert positions(load(MODEL + "hosts.0.position = [1, 2]", script))[0] == [1, 2]
+    with pytest.raises(topologies.ScenarioError, match="groups.cars.range: .* Mininet-WiFi script"):
+        load(MODEL + CARS, script)
+    assert load(MODEL + CARS, {"run.world": "mininet", "mininet.cli": True}).radio_overrides
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,6 @@ def test_a_shared_setting_may_be_repeated_and_the_secret_is_not_saved():
         ({"hosts.7.node.selfish": True}, "expected an id from 0 to 2"),
         (GROUP | {"groups.weak.node.hello_up": 9}, "groups.weak.node.hello_up: found 9; .*hello_window"),
         ({"hosts.1.battery": 0}, "hosts.1.battery: found 0; expected above 0"),
-        ({"hosts.1.battery": 5, "run.world": "mininet"}, 'with batteries.*"hwsim"'),
     ],
 )
 def test_an_invalid_setting_gives_one_error(keys, message):

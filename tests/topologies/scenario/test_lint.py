@@ -21,7 +21,7 @@ SPARSE = {"hosts.count": 3, "mobility": {"model": "random_waypoint", "area": [30
 CUT = {"faults": [{"at": 9, "link": [0, 2], "action": "cut"}]}
 LEASED = {"node.strategy": "leased", "node.hop_delay_max": 0.05}
 MAKE_BEFORE_BREAK = {"node.make_before_break": "on"}
-MININET = {"run.world": "mininet"}
+SCRIPT = {"run.world": "mininet", "mininet.attached": "mine.py"}
 WARNINGS = [
     ("unused-key", "node.gossip_interval", {"node.gossip_interval": 2}, {"node.recovery": "push"}),
     ("unused-key", "node.roam_dwell", {"node.roam_dwell": 9}, {"workload.roam": [2]}),
@@ -29,7 +29,7 @@ WARNINGS = [
     ("unused-key", "node.client_age", {"node.client_age": 30}, {"run.world": "netns", "hosts.command": ["a"]}),
     ("unused-key", "workload.payload", flow(payload=1) | {"workload.payload": 9}, {"workload.kinds": 2}),
     ("unused-key", "radio.coherence", LOG | {"radio.shadowing": 0, "radio.coherence": 9}, {"radio.shadowing": 1}),
-    ("unused-key", "radio.retries", MININET | {"radio.retries": 1}, {"run.world": "hwsim"}),
+    ("unused-key", "radio.retries", SCRIPT | {"radio.retries": 1}, {"mininet.attached": ""}),
     ("unused-key", "run.capture_limit", {"run.capture": False, "run.capture_limit": 5000}, {"run.capture": True}),
     ("misplaced-key", "workload.publish[0].event.until", flow(event={"a": 2, "until": 30}), flow(until=30)),
     ("unlimited-hops", "workload.publish[0].radius", flow(radius=149), flow(radius=149, max_hops=1)),
@@ -43,8 +43,6 @@ WARNINGS = [
     ("isolated-hosts", "mobility.positions", FAR, {"hosts.2.position": [200, 0]}),
     ("unusable-radio", "radio.loss", {"radio.loss": 0.95}, {"radio.loss": 0.9}),
     ("unusable-radio", "radio.delay", {"radio.delay": 0.3}, {"radio.delay": 0.01}),
-    ("symmetric-links", "run.world", MININET | {"hosts.1.range": 800}, {"run.world": "hwsim"}),
-    ("unsupported-rate", "radio.base_rate", MININET | {"radio.base_rate": 3e6}, {"radio.base_rate": 2e6}),
     ("node-setting", "node.hello_interval", {"node.hello_interval": 60}, {"run.duration": 900}),
     ("node-setting", "node.time_scale", {"node.time_scale": 200}, {"run.duration": 6000, "run.warm_up": 2000}),
     ("node-setting", "node.time_scale", {"node.time_scale": 200}, {"node.tree": "none", "node.strategy": "flood"}),
@@ -197,7 +195,7 @@ def messages(overrides, code):
         (flow() | {"workload.payload": 9}, ""),
         (LOG | {"radio.nakagami_m": 1, "radio.fading": 3}, "fading"),
         (LOG | {"radio.carrier_sense": False, "radio.carrier_sense_range": 900}, "carrier_sense_range"),
-        (MININET | {"radio.queue": 9, "radio.carrier_sense": False}, "queue carrier_sense"),
+        ({"run.world": "mininet", "radio.queue": 9, "radio.retries": 1, "radio.carrier_sense": False}, ""),
         (
             {"churn": {"uptime": 9, "downtime": 1, "start": 5, "time_scale": 2, "assign": "order"}},
             "start time_scale assign",
@@ -238,12 +236,6 @@ def test_healing_begins_when_the_last_corruption_of_messages_ends():
 def test_a_listed_link_ends_a_hosts_isolation_and_the_others_are_named():
     assert messages(FAR, "isolated-hosts") == {"mobility.positions": "no other host is in range of host 2"}
     assert not messages(FAR | {"radio.links": [{"from": 2, "to": 0, "loss": 0.5}]}, "isolated-hosts")
-
-
-def test_an_unsupported_rate_falls_to_the_next_lower_one():
-    assert messages(MININET | {"radio.data_rate": 35e6}, "unsupported-rate") == {
-        "radio.data_rate": "3.5e+07 bit/s is not an 802.11g rate, so frames are sent at 2.4e+07 bit/s"
-    }
 
 
 def test_events_with_their_own_lifetime_or_retained_ones_get_no_warning():

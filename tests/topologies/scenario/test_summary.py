@@ -2,34 +2,8 @@
 
 import pytest
 
-from roamcast.topologies.scenario.schema.worlds import MAX_LOSS_RATES
-from roamcast.topologies.scenario.summary import derived_values, unmeasured_flow_events, wmediumd_approximations
+from roamcast.topologies.scenario.summary import derived_values, unmeasured_flow_events
 from tests.support.inputs.scenarios import chain
-
-WEAKER = "both directions of a link get the quality of the weaker one"
-ROUNDED = "delivery ratios are rounded to multiples of 0.05"
-
-
-@pytest.mark.parametrize(
-    "world, ratios, is_symmetric, changes",
-    [
-        ("mininet", MAX_LOSS_RATES, True, None),
-        ("mininet", MAX_LOSS_RATES + 1, True, ROUNDED),
-        ("mininet", 1, False, WEAKER),
-        ("mininet", MAX_LOSS_RATES + 1, False, f"{WEAKER}, and {ROUNDED}"),
-        ("sim", MAX_LOSS_RATES + 1, False, None),
-    ],
-)
-def test_mininet_says_how_it_changes_a_link_table(tmp_path, world, ratios, is_symmetric, changes):
-    links = ["0,1", "1,0"] if is_symmetric else ["0,1"]
-    rows = [f"{time},{link},{1 - time / 100}\n" for time in range(ratios) for link in links]
-    (tmp_path / "links.csv").write_text("time,src,dst,pdr\n" + "".join(rows))
-    lines = list(wmediumd_approximations(chain({"run.world": world, "radio.links": str(tmp_path / "links.csv")})))
-    assert lines == ([f'in "mininet", {changes}; "hwsim" applies the links exactly'] if changes else [])
-
-
-def test_mininet_approximates_nothing_without_a_link_table():
-    assert list(wmediumd_approximations(chain({"run.world": "mininet"}))) == []
 
 
 @pytest.mark.parametrize(

@@ -169,15 +169,11 @@ ONE_PROBLEM = [
         'run.world: found "moon"; expected "sim", "netns", "hwsim" or "mininet"',
     ),
     (
-        {"run": 'duration = 60\nworld = "mininet"', "radio": "base_rate = 1e8"},
-        'radio.base_rate: found 1e+08 in world "mininet", whose wmediumd has no rate above 54e6',
-    ),
-    (
         {
             "run": 'duration = 60\nworld = "mininet"',
-            "tail": '[mininet]\ncli = true\n[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n',
+            "tail": '[mininet]\nattached = "mine.py"\n[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n',
         },
-        "faults[0].action: found a setting with a Mininet-WiFi script or prompt",
+        "faults[0].action: found a setting with a Mininet-WiFi script, which",
     ),
     ({"hosts": 'count = 3\ncommand = ["babeld"]'}, 'hosts.command: found a setting for world "sim"'),
     ({"hosts": "count = 3\n[hosts.1]\nnode = false"}, 'hosts.1.node: found a setting for world "sim"'),

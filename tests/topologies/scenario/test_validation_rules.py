@@ -140,11 +140,10 @@ ATTACHED = {"run.world": "mininet", "mininet.attached": "x.py"}
         (MQTT | {"hosts.1.node.selfish": True} | corrupt(), "hosts.1.node faults[0]"),
         (MQTT | flow(lifetime=5, radius=9), "workload.publish[0].lifetime workload"),
         (
-            PROMPT | {"radio": {"model": "log_distance", "loss": 0.1, "base_rate": 9e6}},
-            "radio.model radio.loss radio.base_rate",
+            ATTACHED | {"radio": {"model": "log_distance", "loss": 0.1, "base_rate": 9e6}},
+            "radio.model radio.loss",
         ),
-        (PROMPT | LINK, "radio.links"),
-        (LINK | {"run.world": "mininet", "radio.model": "log_distance"}, "radio.links"),
+        (ATTACHED | LINK, "radio.links"),
         (PROMPT | {"mininet.topology": "no-such-script.py"}, "mininet.topology"),
         (
             ATTACHED | PROMPT | {"radio.delay": 0.01, "netns.neighbors": "permanent"},

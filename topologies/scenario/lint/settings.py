@@ -61,7 +61,7 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
     if node.carry != "none" and lifetime < run.deadline and not has_lifetimes:
         message = f"events are carried for {lifetime:g} s, but expected for run.deadline = {run.deadline:g} s"
         yield "carry_lifetime", message, "raise the value, or shorten the deadline"
-    if scenario.mininet:  # wmediumd models the signal
+    if scenario.mininet and scenario.mininet.script:  # which has a propagation model of its own
         return
     if isinstance(radio, LogDistanceRadio):
         if node.make_before_break != "off" and node.weak_signal <= radio.unicast_sensitivity:

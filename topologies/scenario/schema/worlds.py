@@ -9,12 +9,7 @@ from roamcast.topologies.scenario.schema.base import NotNegative, Positive, Sect
 TOPOLOGY = "topology.py"  # the script's copy in a run directory
 MAX_SCRIPT_BYTES = 1 << 20
 MAX_STATIONS = 250  # their description must fit in one message
-# Each loss rate takes a signal level 1 dB below the last. This many stay above the signals that a node counts as weak.
-MAX_LOSS_RATES = 21
-# A table with more rates is rounded to multiples of this share. A field run's 20 beacons per value resolve no more.
-LOSS_STEP = 0.05
-OWN_LINKS = "with a Mininet-WiFi script or prompt, where wmediumd computes the links from positions"
-REDUCED_RANGE_RATE = 9e6  # bit/s; from this rate on, wmediumd's own model loses frames within radio.range
+OWN_LINKS = "with a Mininet-WiFi script, which sets up the radios itself"
 
 
 class Netns(Section):

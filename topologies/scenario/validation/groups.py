@@ -63,7 +63,7 @@ def check_overrides(scenario: Scenario, source: Movement | None) -> Iterator[Fin
             uses_power = setting == "tx_power" and scenario.radio.model != "unit_disk"  # for a table of path losses
             if source is not None and source.links is not None and not uses_power:
                 yield key, "a contact trace or graph, which has no positions", "leave it out, and edit the links"
-            elif setting in RADIO_KEYS and scenario.mininet:
+            elif setting in RADIO_KEYS and scenario.mininet and scenario.mininet.script:
                 yield key, f"a setting {OWN_LINKS}", "leave out one of the two"
             elif scenario.mininet and scenario.mininet.attached:
                 yield key, "a scenario for attach, whose script places the stations", "leave it out"

@@ -58,7 +58,7 @@ def find_problems(
             findings += mobility.check_contact_trace(scenario, source, table)
         if table is not None:
             findings += _check_link_table(scenario, table)
-            findings += worlds.check_wmediumd_links(scenario, table)
+            findings += worlds.check_script_links(scenario)
         if not findings:
             findings += density.check(scenario)
     return [format_problem(path, *finding) for finding in findings]
@@ -176,8 +176,7 @@ _CHECKS = (  # each check with the tables that it reads
     (faults.check, {"faults", "groups", "hosts", "run"}),
     (churn.check, {"churn", "faults", "groups", "hosts", "run", "mobility", "workload", "radio"}),
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
-    (worlds.check_batteries, {"groups", "hosts", "run"}),
-    (worlds.check_wmediumd, {"faults", "mininet", "radio", "run"}),
+    (worlds.check_script_radio, {"faults", "mininet", "radio", "run"}),
     (worlds.check_middleware, {"middleware", "faults", "groups", "hosts", "run", "workload"}),
     (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),
 )

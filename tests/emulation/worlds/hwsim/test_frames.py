@@ -17,7 +17,7 @@ from roamcast.emulation.radio.frame import Frame
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
-from roamcast.emulation.worlds.hwsim.devices import RadioFrame
+from roamcast.emulation.worlds.hwsim.radio_frame import RadioFrame
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 from tests.support.medium.air import line, standing, with_losses
 
@@ -68,7 +68,8 @@ def data_frame(sender: int, to: int | None, size: int = 100) -> bytes:
 @given(st.binary(min_size=10, max_size=2000), st.integers(0, 7), st.integers(0, 2**64 - 1))
 def test_a_frame_that_the_kernel_sends_is_read(data, flags, cookie):
     sent = frames.read(from_kernel(data, flags, cookie))
-    assert sent == frames.Sent(data, flags, struct.pack("=Q", cookie))
+    assert sent[:5] == (data, flags, struct.pack("=Q", cookie), bytes.fromhex("420000000100"), 5180)
+    assert [attempt.bitrate for attempt in frames.attempts(sent.tries, sent.rate_flags, sent.frequency)] == [6e6]
     assert sent.to == data[4:10]
 
 
@@ -97,17 +98,32 @@ def test_notifications_are_skipped_and_errors_identify_the_request():
 @given(st.binary(min_size=24, max_size=1600), st.integers(-120, 0), st.integers(0, 7))
 def test_a_received_frame_has_the_attributes_that_hwsim_requires(data, signal, rate):
     receiver = bytes.fromhex("060012345678")
-    command, sequence, found = fields(frames.arrival(FAMILY, receiver, signal, frames.content(data, rate)))
+    command, sequence, found = fields(frames.arrival(FAMILY, receiver, signal, frames.content(data, rate, 2437)))
     assert command == 2
     assert sequence == frames.ARRIVAL
+    assert found.pop(19) == struct.pack("=I", 2437)
     assert found == {1: receiver, 3: data, 5: struct.pack("=I", rate), 6: struct.pack("=i", signal)}
+
+
+def test_the_kernels_rates_are_tried_in_turn_and_reported_as_far_as_they_were():
+    stages = [(9, 2, frames.HT | frames.WIDE), (0x18, 1, frames.VHT), (2, 3, 1), (-1, 0, 0)]
+    tries = b"".join(struct.pack("=bB", index, count) for index, count, _ in stages)
+    flags = b"".join(struct.pack("=bH", index, flags) for index, _, flags in stages)
+    planned = frames.attempts(tries, flags, 2412)
+    assert [attempt.bitrate / 1e6 for attempt in planned] == pytest.approx([54, 54, 130, 5.5, 5.5, 5.5])
+    assert [attempt.received for attempt in planned[2:4]] == [11, 2]  # 54 and 5.5 Mbit/s
+    sent = frames.Sent(bytes(30), 0, bytes(8))
+    for made, expected in ((0, []), (1, [9, 1]), (4, [9, 2, 0x18, 1, 2, 1])):
+        _, _, found = fields(frames.report(FAMILY, sent, planned[:made], True, -60))
+        assert found[7] == (bytes(expected) + bytes([255, 0]) * 4)[:8]
 
 
 @given(st.integers(0, 3), st.integers(0, 7), st.integers(1, 400), st.booleans(), st.integers(-120, 0))
 def test_a_transmit_status_has_the_attributes_that_hwsim_requires(flags, rate, tries, acknowledged, signal):
-    sent = frames.Sent(bytes(30), flags, struct.pack("=Q", 99))
     sender = bytes.fromhex("060012345678")
-    command, sequence, found = fields(frames.report(FAMILY, sender, sent, rate, tries, acknowledged, signal))
+    sent = frames.Sent(bytes(30), flags, struct.pack("=Q", 99), sender)
+    made = [frames.attempt_at(frames.RATES[rate], frames.FREQUENCY)] * tries
+    command, sequence, found = fields(frames.report(FAMILY, sent, made, acknowledged, signal))
     assert command == 3
     assert sequence == frames.REPORT
     assert found[2] == sender
@@ -205,7 +221,7 @@ class Radios:
 
     def send(self, at: float, sender: int, to: int | None, cookie: int = 1) -> None:
         data = data_frame(sender, to)
-        frame = RadioFrame(sender, to, data, frames.Sent(data, 0, struct.pack("=Q", cookie)))
+        frame = RadioFrame(sender, to, data, frames.FREQUENCY, frames.Sent(data, 0, struct.pack("=Q", cookie)))
         self.clock.call_at(at, lambda: self.medium.queue(frame) or self.report(frame))
 
     def _deliver(self, receiver: int, frame: RadioFrame) -> None:

@@ -10,7 +10,7 @@ import pytest
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import genetlink
 from roamcast.emulation.realtime.medium.stations import Stations
-from roamcast.emulation.worlds.hwsim import devices, frames, radio
+from roamcast.emulation.worlds.hwsim import devices, frames
 from roamcast.emulation.worlds.hwsim.world import BACKEND
 from roamcast.node.host.network.netlink import attribute
 from tests.support.inputs.scenarios import chain
@@ -18,9 +18,9 @@ from tests.support.inputs.scenarios import chain
 COOKIE = b"cookie.."
 
 
-def sent(to, first_byte=frames.DATA_FRAME):
+def sent(to, first_byte=frames.DATA_FRAME, sender=b"radio1"):
     data = bytes([first_byte, 0, 0, 0]) + (b"\xff" * 6 if to is None else addresses.mac(to)) + bytes(20)
-    fields = {frames.DATA: data, frames.FLAGS: bytes(4), frames.COOKIE: COOKIE}
+    fields = {frames.DATA: data, frames.FLAGS: bytes(4), frames.COOKIE: COOKIE, frames.TRANSMITTER: sender}
     return genetlink.message(30, frames.FRAME, b"".join(attribute(*field) for field in fields.items()))
 
 
@@ -33,17 +33,16 @@ def bench(monkeypatch):
         return fields | {frames.SIGNAL: struct.unpack("=i", fields[frames.SIGNAL])[0]}
 
     monkeypatch.setattr(devices, "genetlink", SimpleNamespace(open_socket=nullcontext, family=lambda *_: 30))
-    monkeypatch.setattr(radio, "station", lambda namespace: b"radio%d" % namespace)
     with ExitStack() as stack:
         kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
         pairs = [list(map(stack.enter_context, socket.socketpair(type=kind))) for _ in range(3)]
         context = SimpleNamespace(
             scheduler=SimpleNamespace(now=float),
             endpoints=[ours.fileno() for _, ours in pairs],
-            namespaces=[0, 1, 2],
             stations=Stations(3, {}),
         )
-        yield devices.Radios(context, lambda sender, receiver: -50.4 - 10 * sender - receiver), message_to
+        radios = [b"radio%d" % host for host in range(3)]
+        yield devices.Radios(radios, 5180, context, lambda sender, receiver: -50.4 - 10 * sender - receiver), message_to
 
 
 def test_each_receiver_gets_a_broadcast_with_its_own_signal(bench):
@@ -57,6 +56,7 @@ def test_each_receiver_gets_a_broadcast_with_its_own_signal(bench):
             frames.SIGNAL: signal,
             frames.DATA: frame.payload,
             frames.RX_RATE: struct.pack("=I", 2),
+            frames.CHANNEL: struct.pack("=I", 5180),
         }
     assert (frame.destination, frame.defers, radios.frame(1, sent(None, frames.BEACON_FRAME)).defers) == (None, 0, 1)
 
@@ -70,6 +70,14 @@ def test_the_sender_learns_the_attempts_and_the_signal_of_the_acknowledgement(be
     status = message_to(1)
     assert (status[frames.TRANSMITTER], status[frames.COOKIE], status[frames.SIGNAL]) == (b"radio1", COOKIE, signal)
     assert (status[frames.TX_INFO][:2], any(status[frames.FLAGS])) == (bytes([7, 3]), acknowledged)
+
+
+def test_a_frame_belongs_to_its_radio_whichever_socket_has_it_and_that_of_a_strange_radio_fails(bench):
+    radios, message_to = bench
+    assert radios.frame(2, sent(None, sender=b"radio0")).sender == 0
+    assert radios.frame(2, sent(1, sender=b"others")) is None
+    status = message_to(2)
+    assert (status[frames.TRANSMITTER], any(status[frames.FLAGS])) == (b"others", False)
 
 
 def test_only_a_refused_arrival_counts_as_a_lost_frame(bench):

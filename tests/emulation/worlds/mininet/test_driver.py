@@ -1,14 +1,14 @@
-"""The driver's error reports and socket buffers."""
+"""The driver's program and its error reports."""
 
 import contextlib
-import os
 import runpy
 import socket
 import subprocess
+import sys
 
 import pytest
 
-from roamcast.emulation.worlds.mininet import driver
+from roamcast.emulation.worlds.mininet import driver, network
 
 
 @pytest.mark.parametrize(
@@ -29,12 +29,10 @@ def test_a_traceback_is_logged_before_the_run_hears_of_the_failure():
         assert b'SystemExit: 3\n{"failed"' in here.recv(1 << 16)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root may exceed the limit on socket buffers")
-def test_only_the_netlink_socket_of_another_process_gets_a_larger_buffer():
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW) as netlink, socket.socket(socket.AF_UNIX) as other:
-        with subprocess.Popen(["cat"], stdin=-1, stdout=-1, pass_fds=[netlink.fileno(), other.fileno()]) as process:
-            os.write(process.stdin.fileno(), b"\n")
-            process.stdout.readline()  # it has started
-            driver.enlarge_buffers(process.pid)
-        wide, narrow = (one.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) for one in (netlink, other))
-    assert wide >= driver.RECEIVE_BUFFER > narrow
+def test_the_drivers_program_needs_only_the_standard_library_and_reports_a_missing_mininet():
+    here, there = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with here, there:
+        here.send(b'{"topology": null}')
+        command = [sys.executable, "-IS", "-c", network.driver_program(), str(there.fileno())]
+        subprocess.run(command, pass_fds=[there.fileno()], capture_output=True, check=True)
+        assert b"No module named 'mininet'" in here.recv(1 << 16)

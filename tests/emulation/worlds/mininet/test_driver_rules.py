@@ -3,35 +3,43 @@
 import json
 import os
 import socket
-import struct
 import sys
 from types import SimpleNamespace
 
 import pytest
 
 from roamcast.emulation.realtime.ipc import Channel
-from roamcast.emulation.worlds.mininet import driver
+from roamcast.emulation.worlds.mininet import driver, patches, survey
 
 REQUEST = {
     "stations": [["02:00:00:00:00:00", "10.0.0.1/8"], ["02:00:00:00:00:01", "10.0.0.2/8"]],
-    "custom": False,
     "ssid": "roamcast",
     "cell": "02:72:6f:61:6d:63",
     "beacons": 1000,
-    "rate": 2.0,
-    "rates": [2.0, 5.5],
-    "delay": 0.0,
     "missing_for_access_points": [],
 }
+SETTINGS = {"freq": 2.412, "ssid": "cell", "txpower": 14, "antennaGain": 5, "antennaHeight": 1, "medium_id": 0}
+SETTINGS |= {"mode": "g", "band": 20, "ibss": "02:CA", "passwd": None, "proto": None, "client_isolation": None}
 
 
-def radio(mode, name="wlan0", mac="02:00:00:00:00:00"):
+class Radio:
+    def __init__(self, **attributes):
+        vars(self).update(SETTINGS | attributes)
+
+    def pexec(self, command):
+        return self.node.pexec(command)
+
+
+def radio(mode, name="wlan0", mac="02:00:00:00:00:00", **attributes):
     """Mininet-WiFi has a class for each mode."""
-    settings = {"freq": 2.412, "ssid": "cell", "txpower": 14.0, "antennaGain": 5.0, "setTXPowerWmediumd": list}
-    return type(mode, (SimpleNamespace,), {})(name=name, mac=mac, **settings)
+    return type(mode, (Radio,), {})(name=name, mac=mac, **attributes)
 
 
 class Station:
+    """`links` has what `ip link` shows besides the radios, and `joined` what `iw dev NAME link` does."""
+
+    inNamespace = True
+
     def __init__(self, name, *radios, **params):
         self.name = name
         self.params = params
@@ -41,6 +49,10 @@ class Station:
         self.pid = os.getpid()
         self.commands = []
         self.addresses = [{"family": "inet6", "local": "fe80::1"}, {"family": "inet", "local": "10.0.0.7"}]
+        self.links = []
+        self.joined = "Not connected."
+        for one in radios:
+            one.node = self
 
     def __str__(self):
         return self.name
@@ -48,45 +60,64 @@ class Station:
     def intfNames(self):
         return ["eth0"]
 
+    def getNameToWintf(self, name):
+        return next(one for one in self.wintfs.values() if one.name == name)
+
     def setPosition(self, text):
         self.position = text.split(",")
 
     def pexec(self, command):
-        self.commands.append(command)
+        if command[0] == "ethtool":
+            return f"Permanent address: {self.getNameToWintf(command[-1]).mac}", "", 0
+        if command[0] == "iw":
+            self.commands.append(" ".join(command[3:]))
+            return self.joined, "", 0
+        if command[-1] == "link":
+            radios = [{"ifname": one.name, "address": one.mac, "flags": ["UP"]} for one in self.wintfs.values()]
+            return json.dumps(radios + self.links), "", 0
         return json.dumps([{"address": "02:00:00:00:00:07", "addr_info": self.addresses}]), "", 0
 
 
 class Net:
     def __init__(self, **options):
-        vars(self).update({"noise_th": -91.0, "fading_cof": 0} | options)
-        self.stations, self.aps, self.controllers, self.steps, self.nameToNode = [], [], [], [], {}
-        for step in ("setPropagationModel", "configureNodes", "addLink", "addAccessPoint", "build", "start"):
+        vars(self).update({"noise_th": -91.0, "cca_th": -90, "fading_cof": 0} | options)
+        self.stations, self.aps, self.switches, self.links, self.steps, self.nameToNode = [], [], [], [], [], {}
+        for step in ("configureNodes", "addLink", "addAccessPoint", "build", "start"):
             setattr(self, step, lambda *_, step=step, **options: self.steps.append((step, options)))
 
+    def __getitem__(self, name):
+        return self.nameToNode[name]
+
+    def add(self, group, node):
+        self.nameToNode[node.name] = node
+        group.append(node)
+        return node
+
     def addStation(self, name, **params):
-        self.nameToNode[name] = Station(name, radio("adhoc", mac=params["mac"]), **params)
-        self.stations.append(self.nameToNode[name])
+        self.add(self.stations, Station(name, radio("adhoc", mac=params["mac"]), **params))
 
 
 @pytest.fixture
 def library(monkeypatch):
     """All modules of Mininet-WiFi in one. `wmediumd_end` is the other end of its connection to wmediumd."""
     ours, theirs = socket.socketpair()
+    classes = ("adhoc", "wmediumd", "interference", "snr", "error_prob", "IntfWireless", "WStarter")
     library = SimpleNamespace(
-        **{name: type(name, (), {}) for name in ("adhoc", "wmediumd", "interference", "snr", "error_prob")},
+        **{name: type(name, (), {}) for name in classes},
         Mininet_wifi=Net,
+        Link=SimpleNamespace,
         LinuxBridge="bridge",
         Mac80211Hwsim=SimpleNamespace(),
-        PropagationModel=SimpleNamespace(model="logDistance", exp=3.04, sL=2),
-        w_server=SimpleNamespace(connected=True, sock=ours),
+        PropagationModel=SimpleNamespace(model="logDistance", exp=3.04, sL=2, variance=4, pL=0, lF=3, nFloors=2),
+        w_server=SimpleNamespace(connected=False, sock=ours),
         wmediumd_end=theirs,
     )
-    modules = ["mininet.nodelib", "mn_wifi.link", "mn_wifi.net", "mn_wifi.nodelib", "mn_wifi.propagationModels"]
-    for name in [*modules, "mn_wifi.wmediumdConnector"]:
+    modules = ["mininet.link", "mininet.nodelib", "mn_wifi.link", "mn_wifi.net", "mn_wifi.nodelib"]
+    for name in [*modules, "mn_wifi.propagationModels", "mn_wifi.wmediumdConnector"]:
         monkeypatch.setitem(sys.modules, name, library)
-    monkeypatch.setattr(driver, "time", SimpleNamespace(sleep=float))
+    for name, empty in {"settings": {}, "links": {}, "joining": set()}.items():
+        monkeypatch.setattr(patches, name, empty)
     monkeypatch.setattr(driver.resource, "setrlimit", lambda *limit: None)
-    monkeypatch.setattr(driver, "enlarge_buffers", int)
     monkeypatch.setattr(sys, "path", list(sys.path))
     monkeypatch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)
     with ours, theirs:
@@ -98,27 +129,18 @@ def net(library):
     return driver.create(REQUEST)[0]
 
 
-@pytest.mark.parametrize("delay", [0.0, 0.0025])
-def test_the_scenarios_network_is_one_cell_with_its_rates_and_delay(library, delay):
-    net, stations = driver.build(REQUEST | {"delay": delay})
-    assert (net.link, net.wmediumd_mode, net.start_wmediumd) == (library.wmediumd, library.snr, driver.start_wmediumd)
+def test_the_scenarios_network_is_one_cell_whose_radios_the_prompt_cannot_change(library):
+    net, stations = driver.build(REQUEST | {"positions": [[0, 0, 0], [5, 6, 7]]})
     assert [step for step, _ in net.steps] == ["configureNodes", "addLink", "addLink", "build"]
     link = net.steps[2][1]
-    assert (link["cls"], link["intf"], link["ssid"], link["channel"]) == (library.adhoc, "wlan0", "roamcast", 1)
-    assert link["ibss"] == "02:72:6f:61:6d:63 beacon-interval 1000 mcast-rate 2"
-    assert (link["bitrates"], link["ht_cap"], net.autoAssociation) == ("legacy-2.4 2 5.5", "fixed-freq", False)
-    assert stations[1].params == {"mac": "02:00:00:00:00:01", "ip": None, "ip6": None, "wlan": ["wlan0"]}
+    assert (link["cls"], link["intf"], link["ssid"]) == (library.adhoc, "wlan0", "roamcast")
+    assert link["ibss"] == "02:72:6f:61:6d:63 beacon-interval 1000"
+    assert (link["ht_cap"], net.autoAssociation) == ("fixed-freq", False)
+    expected = {"mac": "02:00:00:00:00:01", "ip": None, "ip6": None, "wlan": ["wlan0"], "position": "5,6,7"}
+    assert stations[1].params == expected
     assert [station.wintfs[0].ip for station in stations] == ["10.0.0.1", "10.0.0.2"]
-    netem = ["tc qdisc replace dev wlan0 root netem limit 100000 delay 0.002500s"] if delay else []
-    assert [station.commands for station in stations] == [netem, netem]
-
-
-def test_at_the_prompt_wmediumd_computes_the_links_from_positions(library):
-    request = REQUEST | {"custom": True, "noise": -80, "exponent": 3.5, "positions": [[0, 0, 0], [5, 6, 7]]}
-    net, stations = driver.build(request)
-    assert (net.wmediumd_mode, net.noise_th) == (library.interference, -80)
-    assert net.steps[0] == ("setPropagationModel", {"model": "logDistance", "exp": 3.5})
-    assert [station.params["position"] for station in stations] == ["0,0,0", "5,6,7"]
+    with pytest.raises(driver.Failed, match="^setRange has no effect"):
+        library.IntfWireless().setRange(50)
 
 
 def test_a_script_chooses_options_and_is_told_what_it_lacks(library, tmp_path):
@@ -135,6 +157,9 @@ def test_a_script_chooses_options_and_is_told_what_it_lacks(library, tmp_path):
         build("topology = 1")
     with pytest.raises(driver.Failed, match="the stations have no radios"):
         build("def topology(net, stations): stations[1].wintfs.clear()")
+    for name in ("error_prob", "bitrates"):
+        with pytest.raises(driver.Failed, match=rf"line 1: raised ValueError \({name} "):
+            build(f"def topology(net, stations): net.addLink(*stations, {name}=0.5)")
 
 
 @pytest.mark.parametrize(
@@ -151,68 +176,129 @@ def test_a_node_uses_the_linked_radio_or_the_interface_that_the_script_names(mod
     station = Station("sta", *(radio(mode, f"wlan{k}") for k, mode in enumerate(modes)), roamcast_interface=chosen)
     access_point = Station("ap", radio("master", mac="02:00:00:00:0A:00"), radio("master", mac=None))
     plain = {"name": "wlan0", "mac": "020000000007", "ip": "10.0.0.7", "radios": [], "access_points": {}}
-    found = driver.interface(SimpleNamespace(aps=[access_point] * has_access_point), station)
+    found = survey.interface(SimpleNamespace(aps=[access_point] * has_access_point), station)
     assert found == plain | {"wired": False, "ad_hoc": False} | expected
 
 
 def test_a_station_needs_a_link_and_an_ipv4_address(net):
     with pytest.raises(driver.Failed, match="has no ad hoc or mesh link"):
-        driver.interface(net, Station("sta", radio("managed")))
+        survey.interface(net, Station("sta", radio("managed")))
     net.stations[0].addresses.pop()
     with pytest.raises(driver.Failed, match="no interface wlan0 with an IPv4 address"):
-        driver.interface(net, net.stations[0])
+        survey.interface(net, net.stations[0])
 
 
-def test_a_survey_has_what_wmediumd_computes_the_links_from(library, net):
+def first_survey(net):
+    return driver.Stations(net, net.stations, scripted=True).first_survey()
+
+
+def add_access_point(net):
+    """Make both stations clients of an access point whose radio is isolated from its cable to a switch."""
+    for host, station in enumerate(net.stations):
+        station.wintfs = {0: radio("managed", mac=f"02:00:00:00:00:0{host}", node=station, associatedTo=None)}
+    master = radio("master", "ap-wlan1", "02:00:00:00:0a:00", freq=2.437, encrypt=None)
+    access_point = net.add(net.aps, Station("ap", master, radio("VirtualMaster", "ap-wlan1-0", mac=None)))
+    access_point.links = [{"ifname": "uplink", "linkinfo": {"info_slave_data": {"isolated": True}}}]
+    switch = net.add(net.switches, Station("s1"))
+    ends = SimpleNamespace(node=access_point, name="uplink"), SimpleNamespace(node=switch, name="no-such-cable")
+    net.links.append(SimpleNamespace(intf1=ends[0], intf2=ends[1]))
+    return master
+
+
+def test_a_survey_numbers_the_hosts_radios_first_and_has_all_ports(net):
+    add_access_point(net)
     net.stations[1].position = ["3", "4", "5"]
-    net.stations[1].wintfs[0].ssid = "other"
-    net.nameToNode["c0"] = controller = Station("c0")
-    net.controllers.append(controller)
-    common = {"places": [[1, 2, 0], [3, 4, 5]], "cells": ["2.412 cell", "2.412 other"]}
-    radios = common | {"radios": [[14, 5, 2.412]] * 2, "noise": -91}
-    assert driver.survey(net, net.stations) == radios | {"exponent": 3.0, "system_loss": 1}
-    library.PropagationModel.model = "friis"
-    assert driver.survey(net, net.stations) == radios | {"exponent": 2.0, "system_loss": 2}
+    found = first_survey(net)
+    assert found["addresses"] == ["420000000000", "420000000001", "420000000a00"]
+    assert found["macs"] == {"020000000000": 0, "020000000001": 1, "020000000a00": 2}
+    assert [(one["host"], one["place"], one["frequency"]) for one in found["radios"]] == [
+        (0, [1, 2, 0], 2412),
+        (1, [3, 4, 5], 2412),
+        (None, [1, 2, 0], 2437),
+    ]
+    fields = "kind", "used", "radio", "peer", "forwards", "bridge", "isolated"
+    assert [tuple(map(one.get, fields)) for one in found["ports"][1:]] == [
+        ("client", True, 1, None, False, None, False),
+        ("access_point", False, 2, None, True, "ap", False),
+        ("cable", False, None, 4, False, "ap", True),
+        ("cable", False, None, 3, False, "s1", False),
+    ]
+    assert (found["standard"], found["mode"], found["unknown"]) == ("802.11g", "interference", None)
+    assert (found["model"]["exponent"], found["model"]["floor_loss"]) == (3.04, 6)
+    net["s1"].inNamespace = False  # so the cable's state is visible, and this machine has no such interface
+    assert [one["peer"] for one in first_survey(net)["ports"][3:]] == [None, None]
+
+
+def test_what_mininet_wifi_would_tell_wmediumd_reaches_the_survey(library, net):
+    first, second = (
+        SimpleNamespace(get_station_name=name.__str__, get_intf_name="wlan0".__str__) for name in ("sta0", "sta1")
+    )
+    patches.replace_wmediumd()
+    library.WStarter().start(links=[SimpleNamespace(sta1intf=first, sta2intf=second, snr=12)], pos=[])
+    for gain in (9, 20):
+        library.w_server.update_gain(SimpleNamespace(staintf=second, sta_gain=gain))
+        assert [one["gain"] for one in first_survey(net)["radios"]] == [5, gain]
+    net.wmediumd_mode = library.snr
+    assert first_survey(net)["links"] == [[0, 1, 12]]
+
     net.wmediumd_mode = library.error_prob
-    net.wlinks = [(SimpleNamespace(node=net.stations[1]), SimpleNamespace(node=net.stations[0]), "0.25")]
-    assert driver.survey(net, net.stations) == common | {"errors": [[1, 0, 0.25]]}
+    net.wlinks = [(net.stations[1].wintfs[0], net.stations[0].wintfs[0], "0.25")]
+    library.w_server.update_link_errprob(SimpleNamespace(sta1intf=second, sta2intf=first, errprob=0.5))
+    assert first_survey(net)["links"] == [[1, 0, 0.25], [0, 1, 0.5]]
+    with pytest.raises(driver.Failed, match="update_link_specprob needs wmediumd"):
+        library.w_server.update_link_specprob(None)
+
+
+def test_paths_that_the_ports_do_not_show_make_the_links_unknown(net):
+    net.stations[1].wintfs[1] = radio("physicalMesh", "wlan1")
+    assert first_survey(net)["unknown"] == "sta1 has a link of the class physicalMesh"
+    del net.stations[1].wintfs[1]
+    router = net.add([], Station("router"))
+    assert first_survey(net)["unknown"] is None
+    router.intfNames = lambda: ["eth0", "eth1"]
+    assert first_survey(net)["unknown"] == "router may forward frames but runs no node"
 
 
 @pytest.mark.parametrize(
-    ("part", "name", "value", "reason"),
+    ("part", "name", "value", "fragment"),
     [
-        ("net", "nameToNode", {"s1": "s1"}, "s1 may forward frames"),
-        ("net", "wmediumd_mode", type("snr", (), {}), "does not use wmediumd's mode"),
-        ("net", "fading_cof", 3, "random fading"),
-        ("station", "wintfs", {0: radio("mesh")}, "sta1 has interfaces other than"),
-        ("station", "intfs", {0: None, 1: None}, "sta1 has interfaces other than"),
-        ("station", "params", {"roamcast_interface": "bat0"}, "does not use its radio directly"),
-        ("station", "position", None, "sta1 has no position"),
-        ("model", "model", "ITU", "model is ITU"),
-        ("server", "connected", False, "does not use wmediumd's mode"),
+        ("net", "wmediumd_mode", type("spec_prob", (), {}), "spec_prob"),
+        ("net", "cca_th", -80, "cca_th"),
+        ("net", "fading_cof", 31, "fading_cof=31"),
+        ("model", "model", "young", "model young"),
+        ("radio", "mode", "ax5", "sta1: mode='ax5'"),
+        ("radio", "band", 80, "80 MHz"),
+        ("radio", "config", "wmm_ac_be_cwmin=2", "wmm_ac_"),
+        ("radio", "__class__", type("ITSLink", (Radio,), {}), "ITSLink"),
     ],
 )
-def test_links_that_cannot_be_computed_are_unknown(library, net, part, name, value, reason):
-    parts = {"net": net, "station": net.stations[1], "model": library.PropagationModel, "server": library.w_server}
-    setattr(parts[part], name, value)
-    assert reason in driver.survey(net, net.stations)["unknown"]
+def test_a_setting_that_our_medium_cannot_apply_is_named(library, net, part, name, value, fragment):
+    assert list(survey.unsupported(net)) == []
+    setattr({"net": net, "radio": net.stations[1].wintfs[0], "model": library.PropagationModel}[part], name, value)
+    [message] = survey.unsupported(net)
+    assert fragment in message
 
 
-def test_snrs_go_to_wmediumd_in_one_batch_and_any_refusal_counts(library, net):
-    first, second = (bytes.fromhex(f"02000000000{k}") for k in (0, 1))
-    library.wmediumd_end.sendall(bytes(38) + bytes(18) + b"\x02" + bytes(19) + bytes(5))
-    links = [(0, 1, 20), (1, 0, -30)]
-    driver.set_snrs(net.stations, links)
-    expected = b"\x01" + first + second + struct.pack("!i", 20) + b"\x01" + second + first + struct.pack("!i", -30)
-    assert library.wmediumd_end.recv(100) == expected
-    with pytest.raises(driver.Failed, match=r"refused an SNR \(error 2\)"):
-        driver.set_snrs(net.stations, links)
-    library.wmediumd_end.shutdown(socket.SHUT_WR)
-    with pytest.raises(driver.Failed, match="wmediumd has ended"):
-        driver.set_snrs(net.stations, links)
+def test_a_station_that_was_off_tries_to_rejoin_its_open_access_point_until_it_is_there(net, monkeypatch):
+    monkeypatch.setattr(driver, "JOIN_INTERVAL", 0.0)
+    master = add_access_point(net)
+    station = net.stations[1]
+    station.wintfs[0].associatedTo = master
+    stations = driver.Stations(net, net.stations, scripted=True)
+    for _ in range(2):
+        station.commands, station.joined = [], "Not connected."
+        for started in ([], [0, 1], []):
+            stations.update([], started)
+        station.joined = "Connected to 02:00:00:00:0a:00 (on wlan0)"
+        for _ in range(2):
+            stations.update([], [])
+        assert station.commands == ["link", "connect cell 02:00:00:00:0a:00"] * 2 + ["link"]
+    master.encrypt = "wpa2"
+    stations.update([], [1])
+    assert (len(station.commands), net.stations[0].commands) == (5, [])
 
 
-def served(net, requests, custom, scripted=False):
+def served(net, requests, scripted=False):
     """Return the driver's messages, each with the number of its descriptors."""
     run, channel = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with run:
@@ -220,7 +306,7 @@ def served(net, requests, custom, scripted=False):
             for request in requests:
                 run.send(json.dumps(request).encode())
             run.shutdown(socket.SHUT_WR)
-            driver.serve(channel, net, net.stations, custom, scripted)
+            driver.serve(channel, net, net.stations, scripted)
         receiver = Channel(run)
         messages = []
         while message := receiver.receive():
@@ -228,21 +314,20 @@ def served(net, requests, custom, scripted=False):
     return messages
 
 
-def test_a_users_network_is_described_then_moved_and_surveyed(net):
-    net.aps.append(Station("ap", radio("master", "ap-wlan1"), radio("VirtualMaster", "ap-wlan1-0")))
-    access_point, *stations, answer = served(net, [{"at": [[1, 1.23456, 2, 3]]}], custom=True, scripted=True)
-    assert access_point == {"access_point": "ap-wlan1", "descriptors": 1}
-    assert [(one["station"], one["interface"]["mac"], one["descriptors"]) for one in stations] == [
-        (number, "020000000007", 1) for number in (0, 1)
+@pytest.mark.parametrize("scripted", [False, True])
+def test_a_network_is_described_then_moved_and_surveyed(net, scripted):
+    *stations, first, answer = served(net, [{"at": [[1, 1.23456, 2, 3]], "started": []}], scripted)
+    assert [(one["station"], bool(one["interface"]), one["descriptors"]) for one in stations] == [
+        (number, scripted, 1) for number in (0, 1)
     ]
+    assert (first["survey"]["addresses"], first["descriptors"]) == (["420000000000", "420000000001"], 1)
     assert answer["survey"]["places"] == [[1, 2, 0], [1.235, 2, 3]]
 
 
-def test_even_an_empty_update_finds_out_whether_wmediumd_lives(library, net):
-    assert served(net, [{"snrs": []}], custom=False)[1:] == [
-        {"station": 1, "notes": [], "interface": None, "descriptors": 1},
-        {"survey": None, "descriptors": 0},
-    ]
+def test_even_an_empty_update_finds_out_whether_the_scripts_wmediumd_lives(library, net, monkeypatch):
+    monkeypatch.setattr(driver.own_wmediumd, "enlarge_buffers", int)
+    library.w_server.connected = True
+    assert "survey" in served(net, [{"at": [], "started": []}])[-1]
     library.wmediumd_end.shutdown(socket.SHUT_WR)
-    last = served(net, [{"snrs": []}], custom=False)[-1]
+    last = served(net, [{"at": [], "started": []}])[-1]
     assert (last["failed"], last["refused"]) == ("wmediumd has ended", True)

@@ -1,114 +1,109 @@
-"""Computing and verifying the radio links of a user's network."""
+"""A host has a link to another exactly if its frames can get there without the help of a third node."""
 
+import random
+
+import numpy as np
 import pytest
 
-from roamcast.emulation.worlds.mininet import wmediumd
-from roamcast.emulation.worlds.mininet.links import LINK_EXISTS, Links, delivery
+from roamcast.emulation.worlds.mininet.links import Links
+from tests.support.surveys import port
+
+HOSTS = 5
 
 
-def pair(distance: float) -> dict:
-    radio = [wmediumd.TX_POWER, wmediumd.GAIN, 2.412]
-    settings = {"cells": ["a", "a"], "radios": [radio, radio], "noise": -91, "exponent": 4, "system_loss": 1}
-    return {"places": [[0, 0, 0], [distance, 0, 0]], **settings}
+def random_ports(draw):
+    """Return the ports of hosts, access points and switches, with radios of all kinds and some cables."""
+    ports = []
+
+    def add_radio(kind, host, **more):
+        number = sum(one["radio"] is not None for one in ports)
+        ports.append(port(kind, host, number, cell=draw.choice("aab"), **more))
+
+    bridges = ["ap0", "ap1", "switch"]
+    for host in range(HOSTS):
+        add_radio(draw.choice(["adhoc", "adhoc", "mesh", "mesh", "client"]), host, used=draw.random() < 0.9)
+    for bridge in bridges[:2]:
+        add_radio("access_point", None, bridge=bridge, isolated=draw.random() < 0.3, forwards=draw.random() < 0.7)
+        if draw.random() < 0.3:
+            add_radio("mesh", None, bridge=bridge)
+    for _ in range(draw.randrange(5)):
+        ends = [draw.choice([*bridges, *bridges, *range(HOSTS)]) for _ in range(2)]
+        peers = [len(ports) + 1, len(ports)] if draw.random() < 0.8 else [None, None]
+        for end, peer in zip(ends, peers):
+            if end in bridges:
+                ports.append(port("cable", bridge=end, peer=peer, isolated=draw.random() < 0.3))
+            else:
+                ports.append(port("cable", end, peer=peer))
+    return ports
 
 
-def test_links_end_at_the_range_of_wmediumd():
-    edge = wmediumd.edge(4, -91)
-    assert [delivery(pair(distance)).sum() for distance in (0, edge - 0.01, edge + 0.01)] == [2, 2, 0]
+def flood(sender, ports, delivery, frequencies, down, least):
+    """Follow a broadcast from port to port, over the hops that deliver at least the share `least`."""
+
+    def hears(a, b):
+        if b["host"] in down or a is b:
+            return False
+        if a["radio"] is None or b["radio"] is None:
+            return a["peer"] is not None and ports[a["peer"]] is b
+        there, back = delivery[a["radio"], b["radio"]], delivery[b["radio"], a["radio"]]
+        if {a["kind"], b["kind"]} == {"client", "access_point"}:
+            return min(there, back) >= least
+        if (a["kind"], a["cell"], frequencies[a["radio"]]) != (b["kind"], b["cell"], frequencies[b["radio"]]):
+            return False
+        return {"adhoc": there, "mesh": min(there, back)}.get(a["kind"], 0) >= least
+
+    sending = [one for one in ports if one["host"] == sender and one["used"] and sender not in down]
+    reached = set()
+    for out in sending:
+        for into in [one for one in ports if hears(out, one)]:
+            if into["used"]:
+                reached.add(into["host"])
+            onward = [into] * into["forwards"]
+            if into["bridge"]:
+                others = [one for one in ports if one["bridge"] == into["bridge"] and one is not into]
+                onward += [one for one in others if not (one["isolated"] and into["isolated"])]
+            sending += [one for one in onward if not any(one is known for known in sending)]
+    return reached - {sender}
 
 
-def test_a_frame_long_after_the_end_of_its_link_makes_the_links_unknown():
-    now = 0.0
-    records = []
-    links = Links("ab", lambda: now, lambda kind, **_: records.append(kind))
-    links.follow(pair(10))
-    now = 5.0
-    links.follow(pair(500))
-    links.heard(0, 1)
-    assert links.unknown is None
-    assert records == ["radio_up"] * 2 + ["radio_down"] * 2
-    now = 7.0
-    links.heard(0, 1)
-    assert "host b heard host a at 7.0 s" in links.unknown
+@pytest.mark.seeds(25, extended=200)
+def test_the_recorded_links_are_those_that_a_flood_finds(seed):
+    draw = random.Random(seed)
+    up, weak = set(), set()
+
+    def record(kind, **link):
+        pair = link["from"], link["to"]
+        assert (pair in up) == (kind != "radio_up")
+        (weak.add if kind == "radio_weak" else weak.discard)(pair)
+        (up.discard if kind == "radio_down" else up.add)(pair)
+
+    down = {draw.randrange(HOSTS)}
+    links = Links(HOSTS, record, down)
+    for step in range(8):
+        if step % 4 == 0:
+            ports = random_ports(draw)
+        radios = sum(one["radio"] is not None for one in ports)
+        delivery = np.array([draw.choices([0, 0.05, 0.3, 1], [2, 1, 2, 6], k=radios) for _ in range(radios)])
+        np.fill_diagonal(delivery, 0)
+        frequencies = draw.choices([2412, 2437], [5, 1], k=radios)
+        links.follow(ports, delivery, frequencies)
+        if step % 2:
+            host = draw.randrange(HOSTS)
+            (links.up if host in down else links.down)(host)
+            down ^= {host}
+        for sender in range(HOSTS):
+            linked, strong = (flood(sender, ports, delivery, frequencies, down, least) for least in (0.1, 0.5))
+            assert set(links.of[sender]) == {to for source, to in up if source == sender} == linked
+            assert {to for source, to in weak if source == sender} == linked - strong
 
 
-@pytest.mark.parametrize(("error", "known"), [(0.0, False), (0.8, True)])
-def test_a_silent_link_makes_the_links_unknown_unless_it_is_lossy(error, known):
-    links = Links("ab", lambda: 0.0, lambda kind, **_: None)
-    links.follow({"cells": ["a", "a"], "errors": [[0, 1, error]]})
-    for _ in range(11):
-        links.sent(0)
-    assert (links.unknown is None) == known
-
-
-def lossy(*errors: float, cells: str = "aaa") -> dict:
-    """Return a survey of a chain whose links have these error probabilities."""
-    return {"cells": list(cells), "errors": [[a, a + 1, error] for a, error in enumerate(errors)]}
-
-
-def test_a_link_is_recorded_in_both_directions_at_each_change_and_only_then():
-    records = []
-    links = Links("abc", lambda: 0.0, lambda kind, **fields: records.append((kind, fields["from"], fields["to"])))
+@pytest.mark.parametrize(("kind", "of_the_first"), [("adhoc", (1,)), ("mesh", (1, 2))])
+def test_a_mesh_passes_frames_on_while_its_relay_is_up_and_an_ad_hoc_cell_never(kind, of_the_first):
+    links = Links(3, lambda kind, **fields: None)
+    chain = np.array([[0, 1, 0], [1, 0, 1], [0, 1, 0]])
+    links.follow([port(kind, host, host) for host in range(3)], chain, [2412] * 3)
     for _ in range(2):
-        links.follow(lossy(0.0, 0.0))
-        links.follow(lossy(0.0, 0.0))
-        assert links.of == [(1,), (0, 2), (1,)]
-        links.follow(lossy(0.0, 1.0))
-        assert links.of == [(1,), (0,), ()]
-    cycle = [(kind, *pair) for kind in ("radio_up", "radio_down") for pair in ((1, 2), (2, 1))]
-    assert records == [("radio_up", 0, 1), ("radio_up", 1, 0), *cycle, *cycle]
-
-
-def test_a_change_of_quality_is_recorded_although_the_link_stays_up():
-    records = []
-    links = Links("ab", lambda: 0.0, lambda kind, **fields: records.append((kind, fields["from"])))
-    for error in (0.0, 0.6, 0.0):
-        links.follow(lossy(error, cells="aa"))
-    assert [kind for kind, sender in records if sender == 0] == ["radio_up", "radio_weak", "radio_strong"]
-
-
-def test_a_host_that_is_down_has_no_link_in_either_direction():
-    links = Links("abc", lambda: 0.0, lambda kind, **_: None, down=[2])
-    links.follow(lossy(0.0, 0.0))
-    for _ in range(2):
-        assert links.of == [(1,), (0,), ()]
-        links.up(2)
-        assert links.of == [(1,), (0, 2), (1,)]
-        links.down(2)
-    for _ in range(100):
-        links.sent(1)
-        links.heard(1, 0)
-    assert links.unknown is None
-
-
-def test_a_link_below_the_threshold_is_not_recorded_but_may_carry_a_frame():
-    links = Links("abc", lambda: 100.0, lambda kind, **_: None)
-    links.follow(lossy(1 - LINK_EXISTS, 1.01 - LINK_EXISTS))
-    links.heard(1, 2)
-    assert (links.of, links.unknown) == ([(1,), (0,), ()], None)
-
-
-def test_unknown_links_end_and_stay_unknown():
-    links = Links("abc", lambda: 0.0, lambda kind, **_: None)
-    for survey in (lossy(0.0, 0.0), {"unknown": "another model"}, lossy(0.0, 0.0)):
-        links.follow(survey)
-    assert (links.of, links.unknown) == ([(), (), ()], "another model")
-
-
-def test_stations_in_different_cells_have_no_link():
-    assert delivery(lossy(0.25, 0.0, cells="aab")).tolist() == [[0, 0.75, 0], [0.75, 0, 0], [0, 0, 0]]
-
-
-@pytest.mark.parametrize(("strong", "links"), [(0, 0), (1, 2)])
-def test_a_pair_has_the_power_of_its_later_station(strong, links):
-    survey = pair(wmediumd.edge(4, -91) * 1.2)
-    survey["radios"][strong] = [wmediumd.TX_POWER + 6, wmediumd.GAIN, 2.412]
-    assert delivery(survey).sum() == links
-
-
-@pytest.mark.parametrize(
-    "change",
-    [{"system_loss": 2}, {"noise": -88}, {"radios": [[wmediumd.TX_POWER, wmediumd.GAIN, 5.18]] * 2}],
-)
-def test_losses_noise_and_a_higher_frequency_shorten_the_range(change):
-    assert delivery(pair(wmediumd.edge(4, -91) * 0.95) | change).sum() == 0
+        assert links.of[0] == of_the_first
+        links.down(1)
+        assert links.of == [(), (), ()]
+        links.up(1)

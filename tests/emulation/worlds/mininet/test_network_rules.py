@@ -2,7 +2,6 @@
 
 import os
 from contextlib import ExitStack
-from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -11,10 +10,10 @@ import pytest
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.processes import Failed, Refused
 from roamcast.emulation.worlds.mininet import installation, network
-from roamcast.emulation.worlds.mininet.wmediumd import path_loss
 from tests.support.plans import chain_plan
 
-STATIONS = [{"station": number, "notes": ["small buffer"]} for number in range(3)]
+STATIONS = [{"station": number} for number in range(3)]
+SURVEY = {"survey": {"addresses": ["42", "43", "44"]}, "unsupported": []}
 
 
 @pytest.fixture
@@ -26,7 +25,7 @@ def begin(tmp_path, monkeypatch):
         ours, drivers = Channel.pair()
         for end in (plan.poll, ours, drivers):
             stack.callback(end.close)
-        stack.callback(lambda: [os.close(one) for one in [*plan.stations, *dict(plan.access_points)]])
+        stack.callback(lambda: plan.network and [os.close(one) for one in plan.network.stations])
         monkeypatch.setattr(network, "fork", lambda job: (0, ours))
         for message in messages:
             drivers.send(message, (plan.poll.fileno(),) if "failed" not in message else ())
@@ -34,6 +33,7 @@ def begin(tmp_path, monkeypatch):
         return plan, drivers.receive()
 
     monkeypatch.setattr(network, "_acquire_lock", list)
+    monkeypatch.setattr(network.medium_socket, "is_taken", lambda namespace: False)
     monkeypatch.setattr(installation, "find_python", lambda cwd: ("python3", []))
     monkeypatch.setattr(network, "BUILD_TIMEOUT", 0.0)
     monkeypatch.setattr(network, "BUILD_TIMEOUT_PER_HOST", 0.0)
@@ -41,18 +41,25 @@ def begin(tmp_path, monkeypatch):
         yield begin
 
 
-def test_the_request_describes_the_scenarios_radio_in_mininets_units(begin):
-    plan, request = begin(STATIONS, {"radio.base_rate": 2e6, "radio.data_rate": 11e6, "radio.delay": 0.004})
+def test_the_request_has_the_stations_addresses_and_only_for_the_prompt_their_positions(begin):
+    plan, request = begin([*STATIONS, SURVEY])
     assert request["stations"][2] == ["02:00:00:00:00:02", "10.0.0.3/8"]
-    assert (request["rate"], request["rates"], request["delay"], request["custom"]) == (2, [2, 11], 0.004, False)
-    assert (len(set(plan.stations)), plan.notes, plan.interfaces) == (3, ["small buffer"], {})
+    assert "positions" not in request
+    assert (len({*plan.network.stations, plan.network.namespace}), plan.interfaces) == (4, {})
+    assert plan.network.survey == SURVEY["survey"]
+    _, request = begin([*STATIONS, SURVEY], {"mininet.cli": True})
+    assert request["positions"] == [[0, 0, 0], [100, 0, 0], [200, 0, 0]]
 
 
-def test_for_the_prompt_the_request_has_the_positions_and_a_model_with_the_same_range(begin):
-    plan, request = begin([{"access_point": "ap1"}, {"access_point": "ap2"}, *STATIONS], {"mininet.cli": True})
-    assert (request["custom"], request["positions"]) == (True, [[0, 0, 0], [100, 0, 0], [200, 0, 0]])
-    assert (request["exponent"], request["noise"]) == path_loss(150)
-    assert ([name for _, name in plan.access_points], len(plan.stations)) == (["ap1", "ap2"], 3)
+def test_only_our_medium_refuses_a_scripts_settings_and_only_another_refuses_batteries(begin, monkeypatch):
+    messages = [*STATIONS, SURVEY | {"unsupported": ["cca_th is not supported"]}]
+    with pytest.raises(Refused, match="cca_th is not supported"):
+        begin(messages)
+    assert not begin([*STATIONS, SURVEY], {"hosts.1.battery": 5})[0].network.has_medium
+    monkeypatch.setattr(network.medium_socket, "is_taken", lambda namespace: True)
+    assert begin(messages)[0].network.has_medium
+    with pytest.raises(Refused, match="found batteries"):
+        begin(messages, {"hosts.1.battery": 5})
 
 
 @pytest.mark.parametrize(
@@ -69,12 +76,11 @@ def test_only_a_mistake_of_the_user_is_a_refusal(begin, last, error, message):
     assert caught.type is error
 
 
-def test_the_driver_starts_in_its_own_namespaces_beside_wmediumds_files(tmp_path, monkeypatch):
+def test_the_driver_starts_in_its_own_namespaces(tmp_path, monkeypatch):
     system = Mock()
     monkeypatch.setattr(network, "kernel", system)
     monkeypatch.setattr(network, "os", system)
     monkeypatch.setattr(network.programs, "search_folders_under", lambda *_: [])
-    monkeypatch.chdir(tmp_path)
     plan = chain_plan(tmp_path, {"run.world": "mininet"})
     plan.poll.close()
 
@@ -84,5 +90,3 @@ def test_the_driver_starts_in_its_own_namespaces_beside_wmediumds_files(tmp_path
     assert [name for name, *_ in system.method_calls] == steps
     _, command, environment = system.execve.call_args.args
     assert (command[-1], environment["HOME"], environment["PYTHONDONTWRITEBYTECODE"]) == ("9", "/run", "1")
-    assert "links = ((0, 1, 41), (0, 2, -30), (1, 2, 41))" in Path("wmediumd.cfg").read_text()
-    assert Path("frame-errors.ax").read_text().startswith("-120" + " 1" * 12 + "\n")

@@ -1,4 +1,4 @@
-"""Fetching and compiling, with the real git and make on small repositories."""
+"""Fetching Mininet-WiFi, with the real git on a small repository."""
 
 import os
 import subprocess
@@ -10,25 +10,23 @@ from roamcast.emulation.worlds.mininet import installation, sources
 from roamcast.emulation.worlds.mininet.sources import SourceError
 from tests.support import mininet_sources
 
-pytestmark = pytest.mark.needs("git", "make")
+pytestmark = pytest.mark.needs("git")
 
 
 @pytest.fixture(autouse=True)
 def makers(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr(installation, "FOLDER", tmp_path / "opt")
+    monkeypatch.setattr(installation, "OWN_CLONE", tmp_path / "opt")
     monkeypatch.chdir(tmp_path)
     mininet_sources.publish(tmp_path / "makers", monkeypatch)
 
 
-def test_the_pinned_commits_are_installed_and_then_precede_the_users_clones(tmp_path):
-    assert installation.clone_folders()["PYTHONPATH"] == str(tmp_path / "opt/mininet-wifi")
-    for source in (installation.MININET_WIFI, installation.WMEDIUMD) * 2:
-        sources.install(source)
-    folders = installation.clone_folders()
-    assert sorted(os.listdir(folders["PYTHONPATH"])) == ["mininet", "mn_wifi"]
-    assert "-U_FORTIFY_SOURCE" in Path(folders["PATH"], "wmediumd").read_text()
-    assert len(os.listdir(tmp_path / "cache/roamcast/mininet")) == 2
+def test_the_pinned_commit_is_installed_and_then_precedes_the_users_clone(tmp_path):
+    assert installation.clone_folder() == tmp_path / "opt"
+    for _ in range(2):
+        sources.install()
+    assert sorted(os.listdir(installation.clone_folder())) == ["mininet", "mn_wifi"]
+    assert len(os.listdir(tmp_path / "cache/roamcast/mininet")) == 1
 
 
 @pytest.mark.parametrize("options", [[], ["--bare"]])
@@ -37,36 +35,26 @@ def test_a_local_clone_serves_whatever_its_state_and_owner(options):
     Path("makers").rename("unreachable")
     if os.geteuid() == 0:
         subprocess.run(["chown", "-R", "65534", "my copy"], check=True)
-    sources.check_copy(installation.MININET_WIFI, Path("my copy"))
-    sources.install(installation.MININET_WIFI, Path("my copy"))
-    assert sorted(os.listdir(installation.MININET_WIFI.folder())) == ["mininet", "mn_wifi"]
+    sources.check_copy(Path("my copy"))
+    sources.install(Path("my copy"))
+    assert sorted(os.listdir(installation.cache_folder())) == ["mininet", "mn_wifi"]
 
 
 def test_a_failed_fetch_names_its_remedy_and_the_next_one_starts_afresh():
-    source = installation.WMEDIUMD
-    with pytest.raises(SourceError, match=f"cannot fetch commit {source.commit[:9]} .* that has this commit"):
-        sources.install(source, Path("makers/mininet-wifi"))
+    mininet_sources.commit(Path("another"), {"README": ""})
+    with pytest.raises(SourceError, match=f"cannot fetch commit {installation.COMMIT[:9]} .* that has this commit"):
+        sources.install(Path("another"))
     Path("makers").rename("copies")
-    with pytest.raises(SourceError, match="check the network, or clone .* --wmediumd DIR"):
-        sources.install(source)
-    assert not source.folder().exists()
-    sources.install(source, Path("copies/wmediumd"))
-    assert list(source.folder().parent.iterdir()) == [source.folder()]
+    with pytest.raises(SourceError, match="check the network, or clone .* --mininet-wifi DIR"):
+        sources.install()
+    folder = installation.cache_folder()
+    assert not folder.exists()
+    sources.install(Path("copies/mininet-wifi"))
+    assert list(folder.parent.iterdir()) == [folder]
 
 
-def test_a_compilers_error_is_quoted(monkeypatch):
-    makefile = "all:\n\t@echo 'a.c:1: fatal error: event.h: No such file' >&2; false\n"
-    broken = installation.WMEDIUMD._replace(
-        commit=mininet_sources.commit(Path("makers/wmediumd"), {"wmediumd/Makefile": makefile})
-    )
-    monkeypatch.setattr(sources, "WMEDIUMD", broken)
-    with pytest.raises(SourceError, match=r"cannot compile wmediumd .*\(a.c:1: fatal error: event.h: No such file\)"):
-        sources.install(broken)
-    assert not broken.folder().exists()
-
-
-@pytest.mark.parametrize(("name", "fragment"), [("a:b", "colon"), ("makers/wmediumd/later", "Not a directory")])
+@pytest.mark.parametrize(("name", "fragment"), [("a:b", "colon"), ("makers/mininet-wifi/later", "Not a directory")])
 def test_an_unusable_cache_is_refused(tmp_path, monkeypatch, name, fragment):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / name))
     with pytest.raises(SourceError, match=f"{fragment}.*set XDG_CACHE_HOME"):
-        sources.install(installation.MININET_WIFI)
+        sources.install()

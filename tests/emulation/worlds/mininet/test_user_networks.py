@@ -1,17 +1,21 @@
 """Users' own networks with the real Mininet-WiFi, in the guest kernel: topology scripts, the prompt and `attach`."""
 
 import math
+import shutil
 import subprocess
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 from roamcast import topologies
 from roamcast.analysis.io.run import read
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.emulation.worlds.mininet import driver
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
 from tests.support import access_points, runs
+from tests.support.access_points import SENT_UNICASTS, tshark
 from tests.support.guest import CLI, TIMEOUT, environment, require_mininet
 
 pytestmark = pytest.mark.wifi
@@ -71,6 +75,12 @@ def contacts(found: RunResult) -> set[tuple[int, int]]:
     return set(zip(found.contacts["i"], found.contacts["j"], strict=True))
 
 
+ALL = {(0, 1), (0, 2), (1, 2)}
+AD_HOC = "net.configureNodes(); link(a); link(b); link(c)"
+TWO_CELLS = (
+    "aps = [net.addAccessPoint(f'ap{{x}}', ssid=f's{{x}}', position=f'{{x}},5,0', {}) for x in (1, 95)]; "
+    "net.configureNodes(); net.addLink(*aps)"
+)
 KNOWN = {
     "antenna_and_channels": (
         "a.params['antennaGain'] = 12; net.configureNodes(); link(a, channel=6); link(b); link(c, channel=6)",
@@ -82,44 +92,94 @@ KNOWN = {
         "{'wmediumd_mode': error_prob}",
         {(0, 2), (1, 2)},
     ),
-}
-UNKNOWN = {
-    "mesh": ("net.configureNodes(); [link(s, cls=mesh) for s in stations]", "other than one ad hoc radio"),
-    "access_points": (
-        "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (1, 95)]; "
-        "net.configureNodes(); net.addLink(*aps)",
-        "ap1 may forward frames",
-    ),
-    "hidden_change": (
-        "net.configureNodes(); link(a); link(b); link(c); a.wintfs[0].setGainWmediumd(20)",
-        "contradicts Mininet-WiFi's settings",
-    ),
+    "a_call_for_wmediumd": (f"{AD_HOC}; net.build(); a.wintfs[0].setGainWmediumd(20)", "{}", ALL),
+    "mesh": ("net.configureNodes(); [link(s, cls=mesh) for s in stations]", "{}", ALL),
+    "access_points": (TWO_CELLS.format(""), "{}", ALL),
+    "wpa": (TWO_CELLS.format("encrypt='wpa2', passwd='123456789a'"), "{}", ALL),
 }
 
 
+@pytest.mark.needs("brctl", "hostapd", "wpa_supplicant", "tshark")
 @pytest.mark.parametrize("name", KNOWN)
-def test_an_ad_hoc_topology_has_its_own_links_and_bound(tmp_path, name):
+def test_a_topology_has_its_own_links_a_bound_and_captures(tmp_path, name):
     body, options, expected = KNOWN[name]
     found = analysed(tmp_path, run_topology(tmp_path, body, options))
     assert contacts(found) == expected
     assert found.numbers["bound"] == 1 == pytest.approx(found.numbers["ratio"], abs=0.2)
+    assert found.numbers["interruptions"] >= 0
+    assert 0 < found.numbers["busy_share"] < 0.5 < found.numbers["energy"]
     copy = Path(topologies.load(tmp_path / "run" / "scenario.toml").topology)
     assert copy.parent == tmp_path / "run"
     assert body in copy.read_text()
+    assert len(tshark(tmp_path / "run/captures/0.pcap", "udp && ip.src == 10.0.0.3")) > 20
+    assert not tshark(tmp_path / "run/captures/0.air.pcap", "_ws.malformed")
+    if name in ("mesh", "access_points"):
+        signals = found.tables.read("signals").to_pandas()
+        assert signals.groupby(["sender", "receiver"])["signal"].nunique().eq(1).all()  # a relay's is not the source's
+        assert not (abs(signals["sender"] - signals["receiver"]) == 2).any()
 
 
-@pytest.mark.needs("brctl", "hostapd", "iwconfig")
-@pytest.mark.parametrize("name", UNKNOWN)
-def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name):
-    body, reason = UNKNOWN[name]
-    found = analysed(tmp_path, run_topology(tmp_path, body))
-    assert found.numbers["ratio"] > 0.8
-    assert math.isnan(found.numbers["bound"])
-    assert not contacts(found)
-    assert any("no physical bound" in note and reason in note for note in found.notes)
-    signals = found.tables.read("signals").to_pandas()
-    assert signals.groupby(["sender", "receiver"])["signal"].nunique().eq(1).all()  # a relay's is not the source's
-    assert (abs(signals["sender"] - signals["receiver"]) == 2).any() == (name == "hidden_change")
+@pytest.mark.needs("tshark")
+def test_a_mesh_loses_its_links_with_its_relay_and_counts_the_frames_that_tshark_does(tmp_path):
+    crash = "--set=faults=[{at=8, action='crash', host=1, duration=3}]"
+    found = analysed(tmp_path, run_topology(tmp_path, KNOWN["mesh"][0], "{}", crash, "--set=run.duration=22"))
+    ends = found.contacts.query("i == 0 and j == 2").sort_values("up")
+    assert [*ends["down"][:1], *ends["up"][1:]] == pytest.approx([8, 11], abs=0.01)
+    assert 0.8 < found.numbers["bound"] < 0.9
+    assert found.numbers["ratio"] == pytest.approx(found.numbers["bound"], abs=0.15)
+    assert max(runs.times(tmp_path / "run", 0, "delivered")) > 19
+
+    traffic = pd.DataFrame(runs.of_kind(tmp_path / "run", "radio_traffic")).sum(numeric_only=True)
+    unicasts = [
+        row
+        for host in range(3)
+        for row in tshark(tmp_path / f"run/captures/{host}.air.pcap", SENT_UNICASTS, "radiotap.data_retries")
+    ]
+    assert len(unicasts) == traffic["unicasts"] > 100
+    assert sum(map(int, unicasts)) == traffic["retries"] > 0
+
+
+@pytest.mark.needs("tshark")
+@pytest.mark.parametrize(
+    ("arguments", "field", "allowed"),
+    [("bitrates='legacy-2.4 2 5.5'", "radiotap.datarate", {"2", "5.5"}), ("ht_cap='HT20'", "wlan_radio.phy", {"7"})],
+)
+def test_frames_go_at_the_scripts_rates(tmp_path, arguments, field, allowed):
+    analysed(tmp_path, run_topology(tmp_path, f"net.configureNodes(); [link(s, {arguments}) for s in stations]"))
+    used = tshark(tmp_path / "run/captures/1.air.pcap", f"{SENT_UNICASTS} && udp && frame.time_relative > 2", field)
+    assert len(used) > 20
+    assert set(used) <= allowed
+
+
+def test_fading_spreads_a_link_beyond_the_range_and_a_stronger_station_is_heard_one_way(tmp_path):
+    body = "net.configureNodes(); link(a, txpower=20); link(b, txpower=14); link(c, txpower=1)"
+    analysed(tmp_path, run_topology(tmp_path, body, "{'fading_cof': 3}"))
+    up, weak = (
+        {(r["from"], r["to"]) for r in runs.of_kind(tmp_path / "run", kind)} for kind in ("radio_up", "radio_weak")
+    )
+    assert up == {(0, 1), (1, 0), (1, 2), (2, 1), (0, 2)}
+    assert weak == {(2, 1)}
+    sent, heard = (
+        sum(
+            frame[6:12] == addresses.mac(2)
+            for _, frame in pcap.read(tmp_path / f"run/captures/{host}.pcap")
+            if frame[0] & 1
+        )
+        for host in (2, 1)
+    )
+    assert 0.05 * sent < heard < 0.5 * sent
+
+
+@pytest.mark.needs("brctl", "hostapd")
+def test_a_station_rejoins_its_access_point_after_a_crash_and_a_battery_runs_out(tmp_path):
+    crash = "--set=faults=[{at=6, action='crash', host=0, duration=5}]"
+    options = crash, "--set=run.duration=24", "--set=hosts.1.battery=10"
+    analysed(tmp_path, run_topology(tmp_path, TWO_CELLS.format(""), "{}", *options))
+    changes = [record for record in runs.of_kind(tmp_path / "run", "host_association") if record["host"] == 0]
+    assert [change["access_point"] for change in changes] == ["ap1", None, "ap1"]
+    assert max(runs.times(tmp_path / "run", 0, "delivered")) > 21
+    [empty] = runs.of_kind(tmp_path / "run", "battery_empty")
+    assert empty["t"] == pytest.approx(10 / 0.82, abs=0.2)
 
 
 @pytest.mark.parametrize(
@@ -136,7 +196,7 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
             "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (5, 76)]; "
             "net.configureNodes(); net.addLink(*aps, cls=_4address)",
             "{'config4addr': True}",
-            marks=pytest.mark.needs("brctl", "hostapd", "iwconfig"),
+            marks=pytest.mark.needs("brctl", "hostapd"),
             id="4-address",
         ),
     ],
@@ -144,17 +204,18 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
 def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path, body, options):
     found = analysed(tmp_path, run_topology(tmp_path, body, options))
     assert found.numbers["ratio"] > 0.8
+    assert contacts(found) == ALL
     assert 2 in set(found.tables.read("neighbor_up").to_pandas().query("node == 0")["neighbor"])
 
 
-@pytest.mark.needs("brctl", "hostapd", "iwconfig")
+@pytest.mark.needs("brctl", "hostapd")
 def test_clients_roam_between_the_shipped_access_points(tmp_path):
     done = start(tmp_path, *CLI, *"run access-points --allow-commands --virtual-time --no-analysis --out=run".split())
     assert done.returncode == 0, done.stderr
     access_points.check_example(tmp_path / "run")
 
 
-@pytest.mark.needs("brctl", "hostapd", "iwconfig", "babeld", "mosquitto")
+@pytest.mark.needs("brctl", "hostapd", "babeld", "mosquitto")
 @pytest.mark.parametrize("system", ["mqtt", "zenoh"])
 def test_another_system_serves_the_walk_past_the_access_points(tmp_path, system):
     command = "run access-points-mqtt --allow-commands --virtual-time --no-analysis --out=run"
@@ -165,13 +226,12 @@ def test_another_system_serves_the_walk_past_the_access_points(tmp_path, system)
 
 @pytest.mark.needs("babeld", "mosquitto")
 def test_mqtt_gets_routes_in_an_ad_hoc_topology(tmp_path):
-    body = "net.configureNodes(); link(a); link(b); link(c)"
-    found = analysed(tmp_path, run_topology(tmp_path, body, "{}", "--set=middleware.system=mqtt"))
+    found = analysed(tmp_path, run_topology(tmp_path, AD_HOC, "{}", "--set=middleware.system=mqtt"))
     assert contacts(found) == CHAIN
     assert found.numbers["ratio"] > 0.8
 
 
-@pytest.mark.needs("brctl", "hostapd", "iwconfig")
+@pytest.mark.needs("brctl", "hostapd")
 def test_a_run_fails_if_no_station_joins_an_access_point(tmp_path):
     done = run_topology(tmp_path, "net.addAccessPoint('ap1', ssid='far', position='900,0,0'); net.configureNodes()")
     assert done.returncode == 1
@@ -184,6 +244,9 @@ def test_a_run_fails_if_no_station_joins_an_access_point(tmp_path):
     [
         ("1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
+        ("net.configureNodes(); link(a, b, error_prob=0.5)", "error_prob needs OPTIONS"),
+        (f"{AD_HOC}; net.setPropagationModel(model='young')", "the propagation model young is not supported"),
+        ("net.configureNodes(); link(a); link(b); link(c, mode='ac', channel=36)", "sta2: mode='ac' is not supported"),
     ],
 )
 def test_a_bad_topology_gives_a_one_line_error_and_leaves_nothing_behind(tmp_path, body, fragment):
@@ -200,17 +263,20 @@ def test_the_prompt_runs_commands_and_moves_stations(tmp_path):
         tmp_path,
         "--cli",
         "--set=run.duration=30",
-        typed='sh ss -am -f netlink\npy sta2.setPosition("900,0,0")\nsta0 ping -c 1 sta1\n',
+        "--set=radio.model=log_distance",
+        typed='py sta2.setPosition("900,0,0")\npy sta1.setTxPower(1, intf="wlan0")\nsta0 ping -c 1 sta1\n',
     )
     found = analysed(tmp_path, done)
     assert "bytes from 10.0.0.2" in done.stdout
     assert found.numbers["bound"] < 1
-    assert f"rb{2 * driver.RECEIVE_BUFFER}" in done.stdout  # wmediumd's socket; the kernel doubles the size
+    assert "setTxPower has no effect, because the scenario's radio applies" in done.stdout
     assert any("moved a station" in note for note in found.notes)
 
 
 EXAMPLE = """
-import threading
+import os, sys, threading
+others = [one for one in os.get_exec_path() if not os.path.exists(one + "/wmediumd")]
+os.environ["PATH"] = ":".join(filter(None, [sys.argv[1], *others]))
 from roamcast.mininet import AttachError, attach, import_mininet_wifi
 import_mininet_wifi()
 from mn_wifi.examples import adhoc
@@ -233,10 +299,12 @@ adhoc.topology([])
 
 
 @pytest.mark.needs("ping")
-def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, python):
+@pytest.mark.parametrize("medium", ["ours", pytest.param("wmediumd", marks=pytest.mark.needs("wmediumd"))])
+def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, python, medium):
     runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
     (tmp_path / "example.py").write_text(EXAMPLE)
-    done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py")
+    folder = "" if medium == "ours" else str(Path(shutil.which("wmediumd")).parent)
+    done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py", folder)
     found = analysed(tmp_path, done)
     output = done.stdout + done.stderr
     assert contacts(found) == CHAIN
@@ -246,6 +314,7 @@ def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, py
     movement = topologies.load(tmp_path / "run" / "scenario.toml").movement()
     assert [movement.positions(t)[2][0] for t in (0, 23)] == [90, 300]
     assert all((tmp_path / "run" / "captures" / f"{host}.pcap").stat().st_size > 1000 for host in range(3))
+    assert math.isnan(found.numbers["busy_share"]) == (medium == "wmediumd")
     assert "another run in world mininet is active" in output
     assert "second: the run did not start" in output
     assert not (tmp_path / "second").exists()

@@ -141,7 +141,7 @@ def test_ten_moving_stations_hear_exactly_those_in_range(tmp_path):
     assert manifest["outcome"] == "complete", fidelity["invalid_because"]
     assert fidelity["valid"], fidelity["invalid_because"]
     assert fidelity["tap_drops"] == fidelity["socket_drops"] == fidelity.get("capture_drops", 0) == 0
-    assert fidelity["positions"]["samples"] >= 199
+    assert fidelity["medium"]["samples"] > 1000
     assert workload["published"] > 30
     assert workload["delivered"] > 30
     near, far = _heard(out, manifest["epoch"])
@@ -199,18 +199,18 @@ def test_a_station_that_crashes_is_off_the_air_and_joins_again(tmp_path):
     assert max(away) > 12.0
 
 
-@pytest.mark.parametrize("victim", ["caller", "supervisor", "wmediumd"])
+@pytest.mark.parametrize("victim", ["caller", "supervisor", "driver"])
 def test_a_killed_run_leaves_nothing_behind(tmp_path, victim):
     process = started(tmp_path, CHAIN.format(duration=120))
     supervisor = json.loads((tmp_path / "run" / "live.json").read_text())["pid"]
     inside = commands(supervisor)
-    wmediumd = next(pid for pid, command in inside.items() if command.startswith("wmediumd"))
+    driver = min((pid for pid, command in inside.items() if "package.driver.main" in command), key=runs.inner_pid)
     assert sum("mininet:sta" in command for command in inside.values()) == 3
     assert len(radios()) >= 3
-    os.kill({"caller": process.pid, "supervisor": supervisor, "wmediumd": wmediumd}[victim], signal.SIGKILL)
+    os.kill({"caller": process.pid, "supervisor": supervisor, "driver": driver}[victim], signal.SIGKILL)
     stdout, output = process.communicate(timeout=TIMEOUT)
     assert process.returncode == (-9 if victim == "caller" else 1), output
-    assert victim != "wmediumd" or "wmediumd has ended" in stdout
+    assert victim != "driver" or "Mininet-WiFi's process was killed" in stdout
     gone(lambda: [pid for pid in inside if os.path.exists(f"/proc/{pid}")])
 
 

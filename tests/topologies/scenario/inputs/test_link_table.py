@@ -95,22 +95,6 @@ def test_a_mistake_gives_one_error(tmp_path, text, table, message):
     assert (result.returncode, message in line) == (2, True), line
 
 
-@pytest.mark.parametrize(
-    ("rows", "notes"),
-    [
-        (["0,a,b,0.731", "0,b,a,0.731"], []),
-        (["0,a,b,1", "0,b,a,1", "5,a,b,0"], ["weaker"]),
-        ([f"{t},{link},{1 - t / 100}" for t in range(41) for link in ("a,b", "b,a")], ["rounded"]),
-    ],
-)
-def test_check_says_how_mininet_changes_a_table(tmp_path, rows, notes):
-    path = write(tmp_path, LINKS, HEADER + "\n".join(rows))
-    for world, expected in (("mininet", notes), ("sim", [])):
-        result = here("check", path, "--world", world, cwd=tmp_path)
-        assert result.returncode == 0
-        assert [word for word in ("weaker", "rounded") if word in result.stdout] == expected
-
-
 def test_a_sweep_knows_a_table_by_its_content(tmp_path_factory):
     scenarios = [load(tmp_path_factory.mktemp("sweep"), LINKS, HEADER + f"0,a,b,{ratio}") for ratio in (1, 1, 0.5)]
     first, same, other = (study._key(study._tables(scenario)) for scenario in scenarios)

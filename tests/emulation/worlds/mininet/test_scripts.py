@@ -7,7 +7,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.cli.main import main
-from roamcast.emulation.worlds.mininet.custom import Tracks
+from roamcast.emulation.worlds.mininet.tracks import Tracks
 from tests.support import runs
 from tests.support.checkout import copy_checkout, lose_symlinks
 
@@ -44,7 +44,7 @@ def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):
         ("mininet.topology", "a\0b", "not a readable file"),
         ("mininet.topolgy", "mine.py", "topology"),
         ("mininet.attached", "a.py", "in a scenario for attach"),
-        ("radio.loss", 0.1, "wmediumd computes the links from positions"),
+        ("radio.loss", 0.1, "sets up the radios itself"),
         ("netns.neighbors", "permanent", "staticArp"),
         ("hosts.2.interface", "eth1", "a real device in your own network"),
     ],

@@ -3,7 +3,8 @@
 import pytest
 
 from roamcast.emulation.worlds.hwsim import frames
-from roamcast.emulation.worlds.hwsim.devices import RadioCaptures, RadioFrame
+from roamcast.emulation.worlds.hwsim.captures import AirCaptures, RadioCaptures
+from roamcast.emulation.worlds.hwsim.radio_frame import RadioFrame
 from tests.analysis.support.captures import SECOND, decode_file, ethernet, hello
 
 
@@ -11,7 +12,7 @@ from tests.analysis.support.captures import SECOND, decode_file, ethernet, hello
 def test_a_unicast_has_its_retries_at_the_sender_and_its_signal_at_each_receiver(tmp_path, acknowledged):
     captures = RadioCaptures(tmp_path, 3, lambda sender, receiver: -50.2 - 10 * receiver - sender, None)
     captures.begin(SECOND)
-    frame = RadioFrame(0, 1, frames.from_ethernet(ethernet(0, hello(0, 1), to=1)))
+    frame = RadioFrame(0, 1, frames.from_ethernet(ethernet(0, hello(0, 1), to=1)), 5180)
     frame.bitrate = 24e6
     captures.sent(frame, 1.0)
     captures.received(frame, [1, 2], 1.5)
@@ -29,3 +30,20 @@ def test_a_unicast_has_its_retries_at_the_sender_and_its_signal_at_each_receiver
     assert captured("0.air") == (2.0, 24e6, None, 2, not acknowledged)
     assert [captured(f"{host}.air") for host in (1, 2)] == [(1.5, 24e6, signal, None, None) for signal in (-60, -70)]
     assert [captured(host)[0] for host in (0, 1)] == [1.0, 1.5]
+
+
+def test_only_the_listed_hosts_get_air_captures_with_each_frames_channel_and_latest_rate(tmp_path):
+    captures = AirCaptures(tmp_path, [1, 3], lambda sender, receiver: -60.0, None)
+    captures.begin(SECOND)
+    for sender, receiver in ((3, 5), (5, 1)):
+        frame = RadioFrame(sender, receiver, frames.from_ethernet(ethernet(0, hello(0, 1), to=1)), 2437)
+        frame.plan(frames.attempts(bytes([11, 1, 1, 2]), bytes(6), 2437))
+        frame.tries = 1
+        captures.sent(frame, 1.0)
+        frame.tries = 2
+        captures.received(frame, [receiver], 1.5)
+        captures.done(frame, 2.0)
+    for file in captures.files():
+        file.flush()
+    found = {path.name: decode_file(path).select(["rate", "retries"]).to_pylist() for path in tmp_path.iterdir()}
+    assert found == {"1.air.pcap": [{"rate": 2e6, "retries": None}], "3.air.pcap": [{"rate": 2e6, "retries": 1}]}
