@@ -20,12 +20,13 @@ def make(plan: Plan, host: int) -> int:
     assert plan.network is not None  # made by network.begin
     namespace = plan.network.stations[host]
     os.setns(namespace, os.CLONE_NEWNET)
-    interface = plan.interface(host).name
+    interface = plan.interface(host)
     if host in plan.interfaces:
         with suppress(NotJoined):  # it may reach an access point later
-            await_carrier(interface, JOIN_TIMEOUT)
-        return interface_captures.open_interface(interface)
-    await_carrier(interface, JOIN_TIMEOUT)
+            for name in [*interface.radios, interface.name]:
+                await_carrier(name, JOIN_TIMEOUT)
+        return interface_captures.open_interface(interface.name)
+    await_carrier(interface.name, JOIN_TIMEOUT)
     address(plan, host)
     return namespace
 

@@ -94,11 +94,12 @@ def unsupported(net: Any) -> Iterator[str]:
         yield f"found fading_cof={net.fading_cof}; give a standard deviation from 0 to {MAX_FADING} dB"
     for node in net.nameToNode.values():
         for radio in getattr(node, "wintfs", {}).values():
+            mode = getattr(radio, "mode", "g")  # a further interface of a radio has few settings
             if type(radio).__name__ == "ITSLink":
                 yield f'{node}: ITSLink is not supported; use cls=adhoc, or no script and radio.standard = "802.11p"'
-            elif radio.mode not in MODES:
-                yield f"{node}: mode={radio.mode!r} is not supported; use one of {', '.join(MODES)}"
-            elif int(radio.band) > MAX_WIDTH:
+            elif mode not in MODES:
+                yield f"{node}: mode={mode!r} is not supported; use one of {', '.join(MODES)}"
+            elif int(getattr(radio, "band", 20)) > MAX_WIDTH:
                 yield f"{node}: a channel of {radio.band} MHz is not supported; use 20 or 40 in band and ht_cap"
             elif any(key in str(getattr(radio, "config", "")) for key in ("wmm_ac_", "tx_queue_")):
                 yield f"{node}: wmm_ac_ and tx_queue_ are not supported, as frames have no priority; remove them"
@@ -142,9 +143,9 @@ class Survey:
             macs[link["address"].replace(":", "")] = number = self._number(radio.node, radio.name)
             if "UP" in link["flags"]:
                 unused.discard(number)
-        in_use = [radio for radio in self._radios() if self._number(radio.node, radio.name) not in unused]
+        in_use = [radio for number, radio in self._first_interfaces().items() if number not in unused]
         standard = "802.11g" if any(float(radio.freq) < 3 for radio in in_use) else "802.11a"
-        if {radio.mode for radio in in_use} == {"b"}:
+        if {getattr(radio, "mode", "g") for radio in in_use} == {"b"}:
             standard = "802.11b"
         fixed = {"addresses": list(self._numbers), "macs": macs, "unused": sorted(unused), "standard": standard}
         return self.take() | fixed
@@ -156,8 +157,8 @@ class Survey:
         radios = list(self._radios())
         if late := [radio for radio in radios if self._address(radio.node, radio.name) not in self._numbers]:
             raise Failed(f"{late[0].node} got the radio {late[0].name} during the run; add it before")
-        for radio in reversed(radios):  # the first interface of a radio counts
-            self._states[self._number(radio.node, radio.name)] = self._radio_state(radio)
+        for number, radio in self._first_interfaces().items():
+            self._states[number] = self._radio_state(radio)
         ports = [*map(self._radio_port, radios)]
         ports += self._cable_ports(len(ports))
         return {
@@ -190,6 +191,13 @@ class Survey:
             for radio in getattr(node, "wintfs", {}).values():
                 if KINDS.get(type(radio).__name__) and radio not in own:
                     yield radio
+
+    def _first_interfaces(self) -> dict[int, Any]:
+        """Return by number the interface that has each radio's settings."""
+        first: dict[int, Any] = {}
+        for radio in self._radios():
+            first.setdefault(self._number(radio.node, radio.name), radio)
+        return first
 
     def _address(self, node: Any, name: str) -> str:
         if (node.name, name) not in self._addresses:

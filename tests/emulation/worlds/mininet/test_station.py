@@ -21,7 +21,7 @@ def test_only_the_runs_own_stations_get_addresses_and_only_a_scripts_may_join_la
     plan.network = Network(None, -1, [10, 11, 12], {}, has_medium=False)
     plan.neighbors = b"permanent"
     if owner == "script":
-        plan.interfaces[1] = Interface("sta1-wlan0", "", "")
+        plan.interfaces[1] = Interface("bat0", "", "", radios=["sta1-wlan0"])
     system = Mock(**{"if_nametoindex.return_value": 9})
     system.await_carrier.side_effect = None if has_joined else station.NotJoined
     for name in ("os", "interface_captures", "socket"):
@@ -31,7 +31,8 @@ def test_only_the_runs_own_stations_get_addresses_and_only_a_scripts_may_join_la
     is_refused = not has_joined and owner != "script"
     with pytest.raises(station.NotJoined) if is_refused else nullcontext():
         station.make(plan, 1)
-    assert system.open_interface.call_args_list == ([(("sta1-wlan0",),)] if owner == "script" else [])
+    assert system.open_interface.call_args_list == ([(("bat0",),)] if owner == "script" else [])
+    assert system.await_carrier.call_args_list[0].args[0] == ("sta1-wlan0" if owner == "script" else "wlan0")
     assert system.setns.call_args.args[0] == 11
     addressed = [((1, netlink.permanent_neighbors(3, 9), 9), {"ethernet": False})]
     assert system.set_up.call_args_list == (addressed if owner == "run" and has_joined else [])

@@ -2,6 +2,7 @@
 
 import math
 import shutil
+import statistics
 import subprocess
 from pathlib import Path
 
@@ -140,15 +141,16 @@ def test_a_mesh_loses_its_links_with_its_relay_and_counts_the_frames_that_tshark
 
 
 @pytest.mark.needs("tshark")
-@pytest.mark.parametrize(
-    ("arguments", "field", "allowed"),
-    [("bitrates='legacy-2.4 2 5.5'", "radiotap.datarate", {"2", "5.5"}), ("ht_cap='HT20'", "wlan_radio.phy", {"7"})],
-)
-def test_frames_go_at_the_scripts_rates(tmp_path, arguments, field, allowed):
-    analysed(tmp_path, run_topology(tmp_path, f"net.configureNodes(); [link(s, {arguments}) for s in stations]"))
-    used = tshark(tmp_path / "run/captures/1.air.pcap", f"{SENT_UNICASTS} && udp && frame.time_relative > 2", field)
-    assert len(used) > 20
-    assert set(used) <= allowed
+@pytest.mark.parametrize("is_ht", [False, True])
+def test_frames_go_at_the_scripts_rates(tmp_path, is_ht):
+    argument = "ht_cap='HT20'" if is_ht else "bitrates='legacy-2.4 2 5.5'"
+    analysed(tmp_path, run_topology(tmp_path, f"net.configureNodes(); [link(s, {argument}) for s in stations]"))
+    rates = tshark(tmp_path / "run/captures/1.air.pcap", f"{SENT_UNICASTS} && udp", "wlan_radio.data_rate")
+    assert len(rates) > 20
+    if is_ht:  # Linux also samples other rates
+        assert statistics.mode(rates) in ("6.5", "13")
+    else:
+        assert set(rates) <= {"2", "5.5"}
 
 
 def test_fading_spreads_a_link_beyond_the_range_and_a_stronger_station_is_heard_one_way(tmp_path):
