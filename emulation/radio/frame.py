@@ -1,7 +1,6 @@
 """Frames, and the attempts to transmit them."""
 
 from collections.abc import Callable
-from typing import ClassVar
 
 from roamcast.node.mypyc import mypyc_attr
 
@@ -25,7 +24,6 @@ class Frame:
         "sender",
         "tries",
     )
-    defers: ClassVar[bool] = False  # whether it backs off even on an idle channel
 
     def __init__(self, sender: int, destination: int | None, payload: bytes) -> None:
         self.sender = sender

@@ -162,7 +162,7 @@ class Medium:
         now = frame.queued = self._now()
         if radio.frame is None:
             radio.frame = frame
-            if frame.defers or self._channel.senses(radio.host, now):
+            if self._channel.senses(radio.host, now):
                 self._back_off(radio, frame)
             else:
                 self._send(radio, frame, now)

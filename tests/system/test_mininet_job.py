@@ -35,16 +35,15 @@ publish = [{ hosts = [0, 4, 5], every = 0.25, event = { kind = "scan" } }]
 subscribe = [{ hosts = [1, 3, 4, 5], filter = 'kind = "scan"' }]
 """
 # Hosts 0 and 2 cannot hear each other, and both send to host 1. Far from them, host 3 sends to 4, and host 5 to 6, each
-# for over half of the time. A flood with one hop repairs nothing, so the delivery is the medium's.
+# for over half of the time. Nobody repeats an event, so the delivery is the medium's.
 CONTENTION = """
 run = { duration = 9, warm_up = 2, grace = 0.5, deadline = 0.5, capture = false }
 mobility = { model = "static", positions = [[0, 0], [100, 0], [200, 0], [0, 900], [100, 900], [0, 1800], [100, 1800]] }
 radio = { range = 150, standard = "802.11b", base_rate = 1e6, data_rate = 1e6 }
-node.strategy = "flood"
+node = { strategy = "probabilistic_flood", flood_probability = 0 }
 
 [workload]
 payload = 1000
-max_hops = 1
 publish = [
     { hosts = [0, 2], every = 0.04, process = "poisson", event = { kind = "hidden" } },
     { hosts = [3], every = 0.016, event = { kind = "near" } },

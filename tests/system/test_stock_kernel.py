@@ -85,7 +85,7 @@ def prepared(disk) -> Iterator[VirtualMachine]:
         assert "hwsim (with sudo): ready" in advice
         assert "guest" not in advice
         [install] = re.findall(r"sudo apt .*", advice)
-        packages = {**installation.DEBIAN_PACKAGES, **installation.ACCESS_POINT_PACKAGES}
+        packages = installation.DEBIAN_PACKAGES | installation.ACCESS_POINT_PACKAGES | installation.OPTIONAL_PACKAGES
         machine.run(" ".join([install, *packages.values()]), typed="y\n")
         yield machine
 
@@ -185,7 +185,7 @@ def test_a_real_client_roams_and_crashes_behind_a_cable_and_behind_a_radio(minin
         roaming_device.check(machine.fetch(f"runs/{name}", tmp_path))
 
 
-@pytest.mark.parametrize("program", ["iwconfig", "hostapd"])
+@pytest.mark.parametrize("program", ["brctl", "hostapd"])
 def test_a_program_that_access_points_lack_is_named_before_the_run(mininet, machine, program):
     machine.run(f"sudo mv /usr/sbin/{program} /tmp")
     done = machine.attempt("sudo ./roamcast run access-points --allow-commands")

@@ -5,6 +5,7 @@ Each world supplies the device I/O (`Devices`). Frames are captured per host, an
 
 import select
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from os import read
 from pathlib import Path
 from typing import NamedTuple, Protocol
@@ -45,6 +46,9 @@ class Devices(Protocol):
 
     def frame(self, host: int, data: bytes) -> Frame | None:
         """Parse data read from a host's device. Return None if there is nothing to transmit."""
+
+    def delay(self, frame: Frame) -> float:
+        """Return the seconds after which a frame enters its radio's queue."""
 
     def deliver(self, receiver: int, frame: Frame) -> None:
         """Write a frame to the receiver's device."""
@@ -112,6 +116,7 @@ class RadioModel:
         )
         self._energy = EnergyMeter(plan.scenario, scheduler, self.air, context.record, context.battery_empty)
         self._active = self.air
+        self._clock = scheduler  # of the active medium
         for descriptor in self._hosts:
             plan.poll.register(descriptor, select.EPOLLIN)
 
@@ -126,6 +131,7 @@ class RadioModel:
     def self_check(self, scheduler: RealTimeScheduler) -> None:
         plan = self._context.plan
         devices = self._devices
+        self._clock = scheduler
         self._active = Medium(
             scheduler,
             probe.freeze(self._layout.movement),
@@ -141,6 +147,7 @@ class RadioModel:
 
     def begin(self, epoch: float) -> None:
         self._active = self.air
+        self._clock = self._scheduler
         if self._captures is not None:
             self._captures.begin(epoch)
         if not virtual.has_virtual_time():  # where nothing is late, and every wake-up is expensive
@@ -158,12 +165,15 @@ class RadioModel:
     def read(self, descriptor: int) -> None:
         host = self._hosts[descriptor]
         frame_of = self._devices.frame
-        queue = self._active.queue
         try:
             for _ in range(BATCH):
                 frame = frame_of(host, read(descriptor, READ_BYTES))
-                if frame is not None and (frame.destination == frame.sender or not queue(frame)):
-                    self._devices.done(frame)
+                if frame is None:
+                    continue
+                if delay := self._devices.delay(frame):
+                    self._clock.call_at(self._clock.now() + delay, partial(self._queue, frame))
+                else:
+                    self._queue(frame)
         except BlockingIOError:
             pass
         except OSError:
@@ -192,6 +202,10 @@ class RadioModel:
 
     def manifest_entries(self) -> Mapping[str, object]:
         return {}
+
+    def _queue(self, frame: Frame) -> None:
+        if frame.destination == frame.sender or not self._active.queue(frame):
+            self._devices.done(frame)
 
     def _heartbeat(self) -> None:
         """Sample the medium's lateness. Missed heartbeats are caught up, so a stall counts for its full length."""

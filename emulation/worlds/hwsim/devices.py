@@ -16,7 +16,8 @@ from roamcast.emulation.realtime.medium.ports import Port
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.captures import AirCaptures, RadioCaptures
-from roamcast.emulation.worlds.hwsim.radio_frame import Beacon, RadioFrame
+from roamcast.emulation.worlds.hwsim.radio_frame import RadioFrame
+from roamcast.emulation.worlds.hwsim.shared_timers import SharedTimers
 
 
 class Radios:
@@ -35,6 +36,7 @@ class Radios:
         self._ports = {host: Port(context, host, context.endpoints[host]) for host in context.stations.ports}
         self._frequency = frequency
         self._radios = radios
+        self._timers = SharedTimers(context.plan.scenario.run.seed)
         self._senders = {address: number for number, address in enumerate(radios) if number not in self._ports}
         with genetlink.open_socket() as control:
             self._family = genetlink.family(control, radio.HWSIM)
@@ -51,6 +53,11 @@ class Radios:
         elif result is not None and result.sequence == frames.ARRIVAL:
             self.refused += 1  # its radio is off, or on another channel
         return None
+
+    def delay(self, frame: Frame) -> float:
+        if frame.destination is not None or frame.sender in self._ports:
+            return 0.0
+        return self._timers.delay(frame.sender, frame.payload, self._now())
 
     def deliver(self, receiver: int, frame: Frame) -> None:
         assert isinstance(frame, RadioFrame)
@@ -84,8 +91,7 @@ class Radios:
         return device_drops(interface) + radio.dropped(interface)
 
     def _from_radio(self, sender: int, sent: frames.Sent) -> RadioFrame:
-        kind = Beacon if sent.data[0] == frames.BEACON_FRAME else RadioFrame
-        return kind(sender, self._owner(sent.to), sent.data, sent.frequency, sent)
+        return RadioFrame(sender, self._owner(sent.to), sent.data, sent.frequency, sent)
 
     def _from_device(self, host: int, received: bytes) -> RadioFrame | None:
         if (ethernet := self._ports[host].to_medium(received)) is None:

@@ -42,10 +42,3 @@ class RadioFrame(Frame):
         if result is None:
             result = self.signals[receiver] = round(power(self.sender, receiver))
         return result
-
-
-class Beacon(RadioFrame):
-    """All radios' beacons are due at the same instant, so they would collide without a random delay."""
-
-    __slots__ = ()
-    defers = True

@@ -47,6 +47,9 @@ class Taps:
             self._nodes[host].counters[BROADCASTS_READ] += 1
         return Frame(host, to, data)
 
+    def delay(self, frame: Frame) -> float:
+        return 0.0
+
     def deliver(self, receiver: int, frame: Frame) -> None:
         data = frame.payload
         if receiver in self._ports:

@@ -45,7 +45,7 @@ def test_the_medium_log_adds_failed_attempts_to_the_captured_hops(tmp_path):
     )
     assert any({(1, "faded", 2, 1), (1, "received", 2, 2)} <= set(rows) for rows in logged)
 
-    (result.run.path / "captures" / "medium.jsonl").unlink()  # as in the world mininet
+    (result.run.path / "captures" / "medium.jsonl").unlink()  # as under a Mininet-WiFi script
     for event in delivered[:5]:
         assert [row for row in receptions(event) if row[1] == "received"] == [
             (0, "received", 1, None),

@@ -7,7 +7,6 @@ and 76 as a unicast, and an acknowledgement 44. So after a broadcast at 0, the s
 import pytest
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.radio.frame import Frame
 from tests.support.medium.air import Air, line, standing
 
 SEED = 1
@@ -22,10 +21,6 @@ HIGHEST = 1 - 1e-9  # the random number that picks the last slot of any window
 def slots(count: int, window: int = 15) -> float:
     """Return the random number that picks `count` slots from 0 to `window`."""
     return (count + 0.5) / (window + 1)
-
-
-class Beacon(Frame):
-    defers = True
 
 
 class Schedule:
@@ -116,12 +111,6 @@ def test_each_frame_from_the_queue_backs_off_anew(schedule):
     for _ in range(3):
         schedule.queue(0, 0)
     assert schedule.play({0: [slots(4), slots(1)]}) == [(0, 0), (278 + 36, 0), (314 + 278 + 9, 0)]
-
-
-def test_a_beacon_backs_off_on_an_idle_channel_without_waiting_for_difs(schedule):
-    schedule.among(CELL)
-    schedule.at(0, schedule.air.medium.queue, Beacon(0, None, bytes(100)))
-    assert schedule.play({0: [slots(6)]}) == [(54, 0)]
 
 
 def test_the_lowest_counter_wins_and_the_others_keep_their_remaining_slots(schedule):

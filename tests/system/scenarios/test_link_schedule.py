@@ -2,7 +2,6 @@
 
 import random
 from itertools import combinations, pairwise
-from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +10,6 @@ from roamcast.emulation import runner
 from roamcast.emulation.observe import observe
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.worlds.mininet.carrier import PlannedLinks
 
 HOSTS = range(3)
 END = 4.0
@@ -85,20 +83,6 @@ def test_a_link_that_passes_a_tenth_of_the_frames_exists():
     Medium(Clock(), scenario.movement(), scenario.radio, 1, print, lambda kind, **fields: kinds.append(kind))
     assert kinds == ["radio_up", "radio_weak"] * 2
     assert not runner.warnings(scenario)
-
-
-@pytest.mark.parametrize("restarts", [False, True])
-def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
-    scenario = pair()
-    clock = Clock()
-    on = {0: True}
-    plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), churn=SimpleNamespace(late=set()))
-    air = PlannedLinks(clock, plan, lambda kind, **fields: None, on.__setitem__)
-    air.host_leaves(0)
-    if restarts:
-        air.host_up(0)
-    clock.run(1.0)
-    assert on[0] == bool(air.neighborhood.of[0]) == restarts
 
 
 @pytest.mark.parametrize("away", [1e-5, 1e-4, 1e-3, 1.0])

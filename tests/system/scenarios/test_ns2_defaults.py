@@ -61,7 +61,7 @@ def test_the_unit_disk_refuses_the_key_and_names_the_models_that_have_it():
     [
         ({"run.world": "netns"}, True),
         ({"run.world": "hwsim"}, True),
-        ({"run.world": "mininet"}, False),
+        ({"run.world": "mininet"}, True),
         ({"radio.carrier_sense": False}, False),
     ],
 )

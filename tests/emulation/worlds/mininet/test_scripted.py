@@ -56,12 +56,12 @@ class Bench:
         self.driver.send({"survey": later})
         self.network.read(self.plan.network.channel.fileno())
 
-    def queue(self, sender, to=None, frequency=2412, tries=(4, 3), size=100):
+    def queue(self, sender, to=None, frequency=2412, tries=(4, 3), size=100, kind=8):
         """Have a radio send a frame with these rate indices and counts."""
         receiver = b"\xff" * 6 if to is None else bytes([2, 0, 0, 0, 0, to])
         fields = {
             frames.TRANSMITTER: bytes([0x42, 0, 0, 0, 0, sender]),
-            frames.DATA: bytes([8, 0, 0, 0]) + receiver + bytes([2, 0, 0, 0, 0, sender]) + bytes(size),
+            frames.DATA: bytes([kind, 0, 0, 0]) + receiver + bytes([2, 0, 0, 0, 0, sender]) + bytes(size),
             frames.FLAGS: bytes(4),
             frames.COOKIE: bytes(8),
             frames.CHANNEL: struct.pack("=I", frequency),
@@ -132,6 +132,16 @@ def test_a_hidden_sender_destroys_a_frame_unless_its_channel_is_far_enough(bench
     network.queue(0, size=1000)
     network.queue(2, frequency=frequency, size=1000)
     assert network.outcome()[0] == receivers
+
+
+def test_the_simultaneous_beacons_of_hidden_radios_mostly_arrive(bench):
+    network = bench(survey(ROW))
+    heard = []
+    for _ in range(20):
+        for sender in (0, 2):
+            network.queue(sender, kind=0x80, tries=(0, 1))
+        heard += network.outcome()[0]
+    assert heard.count(1) > 30
 
 
 def test_a_radio_hears_only_the_channel_on_which_it_last_sent(bench):
