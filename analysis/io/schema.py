@@ -454,7 +454,7 @@ TABLES = {
         ),
     ),
     "energy": Table(
-        "one row per host, with its radio's time and energy in the measured window; empty in the field or with wmediumd",
+        "one row per host, with its radio's time and energy in the measured window; empty in the field or on wmediumd",
         (
             Column("node", "int64", "", "the host"),
             Column("transmit", "double", "s", "time in which the radio sent"),
