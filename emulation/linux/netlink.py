@@ -52,15 +52,14 @@ LOOPBACK = 1  # the index of `lo` in every namespace
 BATCH = 32768  # bytes of messages sent at once
 
 
-def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethernet: bool = True) -> None:
+def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX) -> None:
     """Assign a host's addresses to interface `index`, and bring it and `lo` up. Raises OSError.
 
-    `neighbors` comes from `permanent_neighbors`. If `ethernet` is false, the MAC address is left unchanged.
+    `neighbors` comes from `permanent_neighbors`.
     """
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as route:
         route.bind((0, 0))
-        if ethernet:
-            _request(route, _link(index, attribute(IFLA_ADDRESS, addresses.mac(host))))
+        _request(route, _link(index, attribute(IFLA_ADDRESS, addresses.mac(host))))
         inet6 = attribute(socket.AF_INET6, attribute(IFLA_INET6_ADDR_GEN_MODE, bytes([MODE_NONE])))
         has_ipv6 = _request(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
         _disable_router_solicitation()

@@ -73,16 +73,24 @@ def make(plan: Plan, host: int) -> int:
     """
     kernel.make_network()
     port = attach()
+    join(plan, host, frames.FREQUENCY)
+    port.setblocking(False)
+    return port.detach()
+
+
+def join(plan: Plan, host: int, frequency: int) -> None:
+    """Give this namespace's radio the host's addresses, and have it join the ad hoc network on `frequency` (MHz).
+
+    Its interface must be down. Raises NotJoined and OSError.
+    """
     index = socket.if_nametoindex(addresses.INTERFACE)
     with genetlink.open_socket() as control:
         kind = genetlink.family(control, NL80211)
         genetlink.request(control, kind, SET_INTERFACE, _u32(IFINDEX, index) + _u32(IFTYPE, ADHOC))
         neighbors = netlink.permanent_neighbors(plan.hosts, index) if plan.neighbors else b""
         netlink.set_up(host, neighbors, index)
-        genetlink.request(control, kind, JOIN_IBSS, join_attributes(index, plan.scenario.radio))
+        genetlink.request(control, kind, JOIN_IBSS, join_attributes(index, plan.scenario.radio, frequency))
     await_carrier(addresses.INTERFACE, JOIN_TIMEOUT)
-    port.setblocking(False)
-    return port.detach()
 
 
 def attach() -> socket.socket:
@@ -121,14 +129,15 @@ def register(port: socket.socket, buffer: int) -> None:
         ) from None
 
 
-def join_attributes(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:
-    """Return the JOIN_IBSS attributes for interface `index` and the scenario's [radio] table."""
-    base, data = (frames.RATES[frames.rate_index(rate)] for rate in (radio.base_rate, radio.data_rate))
+def join_attributes(index: int, radio: UnitDiskRadio | LogDistanceRadio, frequency: int = frames.FREQUENCY) -> bytes:
+    """Return the JOIN_IBSS attributes for interface `index`, the scenario's [radio] and `frequency` (MHz)."""
+    known = frames.rates(frequency)
+    base, data = (known[frames.rate_index(rate, frequency)] for rate in (radio.base_rate, radio.data_rate))
     basic = bytes(rate // 500_000 for rate in sorted({base, data}))
     return (
         _u32(IFINDEX, index)
         + attribute(SSID, NETWORK)
-        + _u32(FREQUENCY, frames.FREQUENCY)
+        + _u32(FREQUENCY, frequency)
         + attribute(FIXED, b"")
         + attribute(MAC, frames.BSSID)
         + _u32(BEACON_INTERVAL, BEACONS)

@@ -9,11 +9,9 @@ import numpy as np
 from roamcast.emulation.realtime.medium.carrier import RadioModel
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.worlds.hwsim.devices import Radios
-from roamcast.emulation.worlds.mininet import medium_socket
+from roamcast.emulation.worlds.mininet import medium_socket, station
 from roamcast.emulation.worlds.mininet.updates import Updates
 from roamcast.mobility import Movement, Trajectory
-
-FREQUENCY = 2412  # MHz: channel 1
 
 
 class AdHocNetwork(RadioModel):
@@ -28,7 +26,7 @@ class AdHocNetwork(RadioModel):
         for host in plan.ports:
             endpoints[host] = context.endpoints[host]
         radios = [bytes.fromhex(address) for address in plan.network.survey["addresses"]]
-        super().__init__(replace(context, endpoints=endpoints), partial(Radios, radios, FREQUENCY))
+        super().__init__(replace(context, endpoints=endpoints), partial(Radios, radios, station.FREQUENCY))
         self._updates = Updates(plan, context.scheduler)
         self._held: dict[int, list[float]] = {}  # m: where the user has put stations
 

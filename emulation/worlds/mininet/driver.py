@@ -79,25 +79,28 @@ def add_radios(nodes: list[Any], **_: Any) -> None:
         patches.new_radio(phy)
         for blocked in Path("/sys/class/ieee80211", phy).glob("rfkill*/soft"):
             blocked.write_text("0")
+        node.params["permanent_address"] = Path("/sys/class/ieee80211", phy, "macaddress").read_text().strip()
         subprocess.run(["iw", "phy", phy, "set", "netns", str(node.pid)], check=True)
 
 
 def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
-    """Build one ad hoc network for the scenario's radio. Return it and its stations, which may still be joining."""
-    from mn_wifi.link import IntfWireless, adhoc
+    """Create stations whose radios are down, and return the network and them. The run joins them to one cell."""
+    from mn_wifi.link import IntfWireless
     from mn_wifi.net import Mac80211Hwsim
 
-    net, stations = create(request, mode="g", channel=1)
+    net, stations = create(request)
+    if "positions" not in request:  # only the prompt uses the objects for the radios, which take a dozen programs each
+        add_radios(stations)
+        return net, stations
     for station in stations:
         station.params.update(wlan=[INTERFACE], ip=None, ip6=None)  # the run assigns the addresses
     Mac80211Hwsim.start = staticmethod(add_radios)
     net.configureNodes()
-    cell = f"{request['cell']} beacon-interval {request['beacons']}"  # the last arguments of `iw dev wlan0 ibss join`
-    for station, (_, ip) in zip(stations, request["stations"]):
-        net.addLink(station, cls=adhoc, intf=INTERFACE, ssid=request["ssid"], ht_cap="fixed-freq", ibss=cell)
-        station.intfs[0].ip = station.wintfs[0].ip = ip.partition("/")[0]  # for the prompt
-    net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
+    net.autoAssociation = False  # which is for access points
     net.build()
+    for station, (_, ip) in zip(stations, request["stations"]):
+        station.wintfs[0].ipLink("down")
+        station.intfs[0].ip = station.wintfs[0].ip = ip.partition("/")[0]
     for call in ("setTxPower", "setRange", "setAntennaGain", "setAntennaHeight", "setChannel", "setMediumId"):
         message = f"{call} has no effect, because the scenario's radio applies; set it there, or use a topology script"
         setattr(IntfWireless, call, patches.refusal(message))
@@ -186,7 +189,7 @@ class Stations:
     def first_survey(self) -> dict[str, Any]:
         if self._survey is not None:
             return self._survey.first()
-        return {"addresses": [survey.hardware_address(station, INTERFACE) for station in self._stations]}
+        return {"addresses": [survey.hwsim_address(station.params["permanent_address"]) for station in self._stations]}
 
     def update(self, at: list[tuple[int, float, float, float]], started: list[int]) -> dict[str, Any]:
         """Move stations, have those that were off rejoin their access points, and return a survey. Raises Failed."""

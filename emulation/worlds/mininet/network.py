@@ -15,7 +15,7 @@ from roamcast.emulation.linux import kernel, programs
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Interface, Network, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
-from roamcast.emulation.worlds.hwsim import frames, radio
+from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import driver, installation, medium_socket, prompt
 from roamcast.emulation.worlds.mininet.updates import PositionUpdates
 
@@ -119,9 +119,6 @@ def _build_request(plan: Plan) -> dict[str, object]:
         "missing_for_access_points": installation.missing_for_access_points(),
         "stations": stations,
         "topology": plan.scenario.topology,
-        "ssid": radio.NETWORK.decode(),
-        "cell": frames.BSSID.hex(":"),
-        "beacons": radio.BEACONS,
     }
     if plan.scenario.mininet:
         request["positions"] = [position for _, *position in PositionUpdates(plan.movement).moved(0.0)]

@@ -1,14 +1,13 @@
 """Preparing a Mininet-WiFi station to act as a host."""
 
 import os
-import socket
 from contextlib import suppress
 
-from roamcast.emulation import addresses
-from roamcast.emulation.linux import netlink
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await_carrier
+from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import interface_captures
+
+FREQUENCY = 2412  # MHz: channel 1, which is Mininet-WiFi's default
 
 
 def make(plan: Plan, host: int) -> int:
@@ -20,19 +19,10 @@ def make(plan: Plan, host: int) -> int:
     assert plan.network is not None  # made by network.begin
     namespace = plan.network.stations[host]
     os.setns(namespace, os.CLONE_NEWNET)
-    interface = plan.interface(host)
-    if host in plan.interfaces:
-        with suppress(NotJoined):  # it may reach an access point later
-            for name in [*interface.radios, interface.name]:
-                await_carrier(name, JOIN_TIMEOUT)
-        return interface_captures.open_interface(interface.name)
-    await_carrier(interface.name, JOIN_TIMEOUT)
-    address(plan, host)
-    return namespace
-
-
-def address(plan: Plan, host: int) -> None:
-    """Assign the host's IP addresses. The MAC address must not change after the radio has joined."""
-    index = socket.if_nametoindex(addresses.INTERFACE)
-    neighbors = netlink.permanent_neighbors(plan.hosts, index) if plan.neighbors else b""
-    netlink.set_up(host, neighbors, index, ethernet=False)
+    if (interface := plan.interfaces.get(host)) is None:
+        radio.join(plan, host, FREQUENCY)
+        return namespace
+    with suppress(radio.NotJoined):  # it may reach an access point later
+        for name in [*interface.radios, interface.name]:
+            radio.await_carrier(name, radio.JOIN_TIMEOUT)
+    return interface_captures.open_interface(interface.name)

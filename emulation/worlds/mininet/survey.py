@@ -70,12 +70,9 @@ def position(station: Any) -> list[float] | None:
     return None if place is None else [*map(float, place), 0.0][:3]
 
 
-def hardware_address(node: Any, name: str) -> str:
-    """Return hwsim's address, in hex, of the radio beneath a node's interface. Raises Failed."""
-    output, error, code = node.pexec(["ethtool", "--show-permaddr", name])
-    if code:
-        raise Failed(f"{node} has no radio {name} ({error.strip()}); check its links")
-    address = bytearray.fromhex(output.split()[-1].replace(":", ""))
+def hwsim_address(permanent: str) -> str:
+    """Return hwsim's name, in hex, for the radio that has an interface with this permanent address."""
+    address = bytearray.fromhex(permanent.replace(":", ""))
     address[0] |= SECOND_ADDRESS
     return address.hex()
 
@@ -201,7 +198,10 @@ class Survey:
 
     def _address(self, node: Any, name: str) -> str:
         if (node.name, name) not in self._addresses:
-            self._addresses[node.name, name] = hardware_address(node, name)
+            output, error, code = node.pexec(["ethtool", "--show-permaddr", name])
+            if code:
+                raise Failed(f"{node} has no radio {name} ({error.strip()}); check its links")
+            self._addresses[node.name, name] = hwsim_address(output.split()[-1])
         return self._addresses[node.name, name]
 
     def _number(self, node: Any, name: str) -> int:

@@ -48,12 +48,11 @@ def kernel(monkeypatch):
     return kernel
 
 
-@pytest.mark.parametrize("ethernet", [True, False])
-def test_a_host_gets_its_addresses_and_those_of_its_neighbors_on_the_given_interface(kernel, ethernet):
-    netlink.set_up(2, netlink.permanent_neighbors(2, 9), 9, ethernet)
+def test_a_host_gets_its_addresses_and_those_of_its_neighbors_on_the_given_interface(kernel):
+    netlink.set_up(2, netlink.permanent_neighbors(2, 9), 9)
     links = kernel.bodies(netlink.RTM_NEWLINK)
     assert [struct.unpack_from("=4xiII", body) for body in links][-2:] == [(1, 1, 1), (9, 1, 1)]
-    assert attributes(links[0], 16).get(netlink.IFLA_ADDRESS) == (bytes.fromhex("020000000002") if ethernet else None)
+    assert attributes(links[0], 16).get(netlink.IFLA_ADDRESS) == bytes.fromhex("020000000002")
     assert kernel.addresses() == [(9, "10.0.0.3/8", 0), (9, "fe80::ff:fe00:2/64", 253), (9, "fd72:6f61:6d63::3/64", 0)]
     ipv4, *ipv6 = (attributes(body, 8) for body in kernel.bodies(netlink.RTM_NEWADDR))
     assert str(ip_address(ipv4[netlink.IFA_BROADCAST])) == "10.255.255.255"

@@ -13,9 +13,6 @@ from roamcast.emulation.worlds.mininet import driver, patches, survey
 
 REQUEST = {
     "stations": [["02:00:00:00:00:00", "10.0.0.1/8"], ["02:00:00:00:00:01", "10.0.0.2/8"]],
-    "ssid": "roamcast",
-    "cell": "02:72:6f:61:6d:63",
-    "beacons": 1000,
     "missing_for_access_points": [],
 }
 SETTINGS = {"freq": 2.412, "ssid": "cell", "txpower": 14, "antennaGain": 5, "antennaHeight": 1, "medium_id": 0}
@@ -28,6 +25,9 @@ class Radio:
 
     def pexec(self, command):
         return self.node.pexec(command)
+
+    def ipLink(self, state):
+        self.state = state
 
 
 def radio(mode, name="wlan0", mac="02:00:00:00:00:00", **attributes):
@@ -94,7 +94,9 @@ class Net:
         return node
 
     def addStation(self, name, **params):
-        self.add(self.stations, Station(name, radio("adhoc", mac=params["mac"]), **params))
+        self.add(
+            self.stations, Station(name, radio("adhoc", mac=params["mac"]), permanent_address=params["mac"], **params)
+        )
 
 
 @pytest.fixture
@@ -129,16 +131,16 @@ def net(library):
     return driver.create(REQUEST)[0]
 
 
-def test_the_scenarios_network_is_one_cell_whose_radios_the_prompt_cannot_change(library):
+def test_only_the_prompt_gets_objects_for_the_radios_and_it_cannot_change_them(library, monkeypatch):
+    created = []
+    monkeypatch.setattr(driver, "add_radios", created.extend)
+    net, stations = driver.build(REQUEST)
+    assert (net.steps, created) == ([], stations)
+
     net, stations = driver.build(REQUEST | {"positions": [[0, 0, 0], [5, 6, 7]]})
-    assert [step for step, _ in net.steps] == ["configureNodes", "addLink", "addLink", "build"]
-    link = net.steps[2][1]
-    assert (link["cls"], link["intf"], link["ssid"]) == (library.adhoc, "wlan0", "roamcast")
-    assert link["ibss"] == "02:72:6f:61:6d:63 beacon-interval 1000"
-    assert (link["ht_cap"], net.autoAssociation) == ("fixed-freq", False)
-    expected = {"mac": "02:00:00:00:00:01", "ip": None, "ip6": None, "wlan": ["wlan0"], "position": "5,6,7"}
-    assert stations[1].params == expected
-    assert [station.wintfs[0].ip for station in stations] == ["10.0.0.1", "10.0.0.2"]
+    assert ([step for step, _ in net.steps], net.autoAssociation) == (["configureNodes", "build"], False)
+    assert {"ip": None, "wlan": ["wlan0"], "position": "5,6,7"}.items() < stations[1].params.items()
+    assert [(one.wintfs[0].ip, one.wintfs[0].state) for one in stations] == [("10.0.0.1", "down"), ("10.0.0.2", "down")]
     with pytest.raises(driver.Failed, match="^setRange has no effect"):
         library.IntfWireless().setRange(50)
 

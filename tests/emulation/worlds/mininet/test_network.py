@@ -8,14 +8,12 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.plan import Network, Plan
 from roamcast.emulation.realtime.processes import Failed
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import network, station
+from roamcast.emulation.worlds.mininet import network
 from roamcast.emulation.worlds.mininet.world import WORLD
 from tests.support import runs
-from tests.support.checkout import ROOT
 from tests.support.namespace import in_new_namespace
 
 root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, as Mininet-WiFi does")
@@ -69,15 +67,10 @@ def test_a_missing_external_interface_is_reported(tmp_path):
 
 
 @root
-def test_a_station_that_never_joins_is_reported(monkeypatch):
-    monkeypatch.setattr(station, "JOIN_TIMEOUT", 0.1)
-
+def test_a_station_that_never_joins_is_reported():
     def job() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)  # down, as a radio without a network
-        with open("/proc/self/ns/net") as space:
-            scenario = topologies.load(runs.LIBRARY / "chain-5.toml")
-            built = Network(None, -1, [space.fileno()], {}, has_medium=False)
-            station.make(Plan(WORLD.backend, scenario, scenario.movement(), ROOT, ROOT, network=built), 0)
+        radio.await_carrier(addresses.INTERFACE, 0.1)
         os.close(tap)
 
     output = in_new_namespace(job)
