@@ -1,7 +1,7 @@
 """The movement of all hosts in a run: named trajectories with a common duration."""
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from inspect import signature
 from typing import Any
 
@@ -32,6 +32,7 @@ class Movement:
         tail: s at the end in which the last legs only run out (see `extent`).
         end_margin: s by which the generator may have stopped later than the estimate `end`.
         open_ended: Whether the hosts are meant to stay where their paths end, so that a run may outlast `duration`.
+        final_velocities: m/s by name, if the trace says how its hosts go on after `duration`. `window` follows them.
         time_offset: The time in the file (s) that is 0 here.
         origin: The point on Earth at x = y = 0, if known.
         projected: Whether the trace was in degrees, so that x points east and y north.
@@ -52,6 +53,7 @@ class Movement:
         tail: float = 0.0,
         end_margin: float = 0.0,
         open_ended: bool = False,
+        final_velocities: Mapping[str, Sequence[float]] = {},
         time_offset: float = 0.0,
         origin: Origin | None = None,
         projected: bool = False,
@@ -71,6 +73,7 @@ class Movement:
         self.tail = tail
         self.end_margin = end_margin
         self.open_ended = open_ended
+        self.final_velocities = final_velocities
         self.time_offset = time_offset
         self.origin = origin
         self.projected = projected
@@ -208,7 +211,7 @@ class Movement:
 
     def window(self, start: float, duration: float) -> Movement:
         """Return `duration` seconds from `start`, with times relative to `start`."""
-        parts = [trajectory.window(start, duration) for trajectory in self.trajectories]
+        parts = [trajectory.window(start, duration) for trajectory in self._continued(start + duration)]
         links = None if self.links is None else clip_contacts(self.links, start, start + duration)
         if links is not None:
             links.up = np.minimum(shifted(links.up, start), duration)
@@ -217,16 +220,27 @@ class Movement:
         table = self.link_table and self.link_table.window(start, duration)
         return Movement(self.names, parts, duration, origin=self.origin, links=links, link_table=table)
 
+    def _continued(self, end: float) -> Iterator[Trajectory]:
+        """Yield the trajectories, with their final velocities kept up until `end` (s)."""
+        for name, path in zip(self.names, self.trajectories):
+            if name in self.final_velocities and path.times[-1] < end:
+                velocity = np.array(self.final_velocities[name][: path.points.shape[1]])
+                last = path.points[-1] + velocity * (end - path.times[-1])
+                path = Trajectory(np.append(path.times, end), np.vstack((path.points, last)), path.presence)
+            yield path
+
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
         """Return the first `count` hosts, renamed if `names` is given."""
         links = None if self.links is None else self.links[self.links.j < count].view(np.recarray)
         names = names or self.names[:count]
+        renamed = zip(names, self.names)
         trajectories = self.trajectories[:count]
         return Movement(
             names,
             trajectories,
             self.duration,
             duration_source=self.duration_source,
+            final_velocities={new: self.final_velocities[old] for new, old in renamed if old in self.final_velocities},
             origin=self.origin,
             links=links,
             link_table=self.link_table and self.link_table.renumbered({host: host for host in range(count)}),

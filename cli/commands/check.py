@@ -60,6 +60,7 @@ def _check_study(path: Path, args: Arguments) -> None:
 def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation import overview, runner
     from roamcast.emulation.workload import plan
+    from roamcast.topologies.scenario import readback
     from roamcast.topologies.scenario.summary import derived_values
 
     scenario = scenarios.load(path, args.values, {"run.world": args.world} if args.world else {})
@@ -71,7 +72,7 @@ def _check(path: Path, args: Arguments) -> None:
         print(f"{path}: trace: {trace.summary(with_speed=False)}")
     if scenario.obstacles:
         print(f"{path}: obstacles: {scenario.obstacles.summary(scenario.movement())}")
-    for line in derived_values(scenario):
+    for line in (*derived_values(scenario), *readback.describe(scenario)):
         print(f"{path}: {line}")
     if overview.has_measured_input(scenario):
         print(f"{path}: network: {overview.describe(scenario)}")

@@ -11,7 +11,7 @@ from typing import Literal
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.io.options import Options
-from roamcast.mobility.io.textfile import Truncated, encoding_of, open_bytes
+from roamcast.mobility.io.textfile import TraceError, Truncated, encoding_of, open_bytes
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
@@ -75,6 +75,20 @@ class Source:
     unplaced: list[str] = field(default_factory=list)  # hosts without a starting position
     counts: Counter[str] = field(default_factory=Counter)
     warnings: list[Diagnostic] = field(default_factory=list)
+    assumed_units: dict[str, str] = field(default_factory=dict)  # by the option that would state it, such as time_unit
+    is_lenient: bool = False  # see `read_stored`
+
+    def doubt(self, error: TraceError) -> None:
+        """Refuse a table that has two meanings, unless this source is lenient."""
+        if not self.is_lenient:
+            raise error
+
+    def read_stored[Content](self, read: Callable[[Source], Content]) -> Content:
+        """Read a run's copy of a table. If today's rules refuse it, use only the columns that 0.5.0 knew."""
+        try:
+            return read(self)
+        except TraceError:
+            return read(Source(self.path, self.files, self.options, is_lenient=True))
 
     def assume(self, phrase: str) -> None:
         """Add a phrase to the summary of the trace, such as "heights ignored"."""

@@ -111,7 +111,8 @@ class Options(TableOptions):
     gaps: Literal["down", "line", "stay"] | None = Field(
         None,
         description="during a gap, a host is down, moves in a straight line, or stays and then jumps; "
-        "by default a line, but down if max_gap is given or a GPS log pauses for over an hour",
+        "by default a line, but down if max_gap is given or a GPS log pauses for over an hour; "
+        'with "stay", a link keeps its quality although a log stops listing it',
     )
     max_gap: float | None = Field(
         None,

@@ -73,10 +73,11 @@ class Samples:
         self._rows.fromlist([line, index, _2D if z is None else _3D, time, x, y, z or 0.0])
 
     def extend(self, lines: np.ndarray, hosts: Iterable[str], times: np.ndarray, points: np.ndarray) -> None:
-        """Add positions (k, 3). A height or a time may be NaN, and an x of NaN marks an absence."""
+        """Add positions (k, 2 or 3). A height or a time may be NaN, and an x of NaN marks an absence."""
         if len(self) + len(lines) > MAX_SAMPLES:
             raise TraceError(self._files[-1], None, f"found more than {MAX_SAMPLES} positions; split the trace")
         indexes = [self._hosts.get(host) or self.declare(line, host) for line, host in zip(lines.tolist(), hosts)]
+        points = np.pad(points, ((0, 0), (0, 3 - points.shape[1])), constant_values=math.nan)
         kinds = np.select(list(np.isnan(points[:, [0, 2]]).T), (_ABSENT, _2D), _3D)
         self._rows.frombytes(np.column_stack((lines, indexes, kinds, times, np.nan_to_num(points))).tobytes())
 

@@ -8,7 +8,7 @@ from pydantic import ValidationError
 
 from roamcast.mobility import lint
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.io import cleaning, conversion, detect
+from roamcast.mobility.io import cleaning, conversion, detect, plausibility
 from roamcast.mobility.io.base import Files, Format, Source, Target
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.registry import FORMATS
@@ -48,7 +48,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     if validated.origin:
         movement = movement.replace(origin=Origin(*validated.origin))
     movement = cleaning.clean(movement, chosen, source)
-    if chosen.takes("gaps"):
+    if chosen.takes("gaps") and movement.links is None:
+        plausibility.check(movement, source)
         source.warnings.extend(lint.check_overlap(movement, path.name))
     if movement.links is None and not (movement.projected or validated.teleports):
         source.warnings.extend(lint.check_placeholders(movement, path.name))

@@ -9,6 +9,7 @@ import difflib
 import re
 import unicodedata
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property
 
 from roamcast.topologies.scenario.errors import show
@@ -17,6 +18,8 @@ from roamcast.util.phrases import abbreviate
 
 MAX_LISTED = 8  # names in one line
 _NUMBER = re.compile(r"(?<![0-9])[0-9]{1,9}(?![0-9])")
+
+type NamingArguments = tuple[tuple[str, ...] | None, int, str | None]
 
 
 class HostError(InputError):
@@ -49,6 +52,18 @@ class Naming:
         if not 0 <= (host := self.host(value)) < self.count:
             raise HostError(f"{show(value)}, which is not a host", f"expected an id from 0 to {self.count - 1}")
         return host
+
+    def find(self, text: str) -> int | None:
+        """Return the id of the host with this name or number, or None if there is no such host."""
+        if _composed(text) in self._ids or _is_number(text):  # spares the search for a similar name
+            with suppress(HostError):
+                return self.existing(text)
+        return None
+
+    @property
+    def arguments(self) -> NamingArguments:
+        """The arguments that make an equal naming, as the key of a cache."""
+        return None if self.names is None else tuple(self.names), self.count, self.numbers
 
     def host_in_line(self, text: str, line: int) -> int:
         """Return the id of an existing host that a line of a data file names. Raises InputError."""

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 
 import numpy as np
 
@@ -19,6 +18,8 @@ from roamcast.mobility.io.contacts.common import (
     value_rows,
 )
 from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables import links
+from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, name_in, roles_by_heading
 from roamcast.mobility.io.tables.table import SKIPPED, Kind, is_value, read_table
 from roamcast.mobility.io.tables.times import read_ends, read_moments
@@ -74,7 +75,7 @@ _KIND = Kind(
 
 def _read(source: Source, haggle: bool) -> Movement:
     parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
-    table = read_table(source.path, source, replace(_KIND, has_unused_columns=haggle))
+    table = (read_table if haggle else read_accounted)(source.path, source, _KIND)
     columns = table.columns
     a, b = columns["a"].cells, columns["b"].cells
     if [columns["a"].first, columns["b"].first] in (["a", "contact"], ["a", "range"]):
@@ -127,7 +128,7 @@ def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
 
 def _recognize_plain(head: Head) -> Match:
     if _KIND.has_header(head):
-        return Match.SURE
+        return Match.NO if links.has_ratios(head) else Match.SURE
     if not _intervals(head, (4, 5)):
         return Match.NO
     return Match.SURE if head.text.startswith(DECLARATION_PREFIX) else Match.MAYBE

@@ -3,16 +3,18 @@
 import re
 
 from roamcast.mobility.io.base import Capabilities, Format, Match, Source
-from roamcast.mobility.io.contacts.common import ContactParser
+from roamcast.mobility.io.contacts.common import NAME, ContactParser
 from roamcast.mobility.io.values import quote, timestamp
 from roamcast.mobility.movement import Movement
 
+_NODE = rf"\d+\.\d+|{NAME}"  # a number may have its allocator before it
 _DATE = re.compile(r"(\d{4})/(\d\d)/(\d\d)-(\d\d:\d\d:\d\d)")
 
 
 def _read(source: Source) -> Movement:
     parser = ContactParser(source, "a contact +START +END HOST HOST RATE")
     reference = 0.0  # s, from which relative times count
+    is_dated = False  # the reference
     are_dates = set[bool]()
 
     def time(word: str) -> float:
@@ -27,12 +29,13 @@ def _read(source: Source) -> Movement:
     for words in parser.rows():
         match words:
             case ["@", moment]:
+                is_dated |= moment[0] != "+"
                 reference = time(moment)
             case ["a", "contact", "-1" | "0", *_]:  # a node's registration, or a contact that may be discovered
                 source.count("contacts without times skipped")
             case ["a", "contact", start, end, sender, receiver, _, *_]:
-                contact = parser.host(sender), parser.host(receiver), time(start), time(end)
-                are_dates.update(bool(reference) or word[0] != "+" for word in (start, end))
+                contact = parser.host(sender, _NODE), parser.host(receiver, _NODE), time(start), time(end)
+                are_dates.update(is_dated or word[0] != "+" for word in (start, end))
                 if len(are_dates) > 1:
                     raise parser.error("found both dates and relative times; begin the plan with `@ DATE`")
                 parser.add(*contact)

@@ -29,7 +29,6 @@ _KIND = Kind(
     infer=_infer_headings,
     max_rows=MAX_RECORDS,
     mismatch=FormatMismatch,
-    has_unused_columns=True,
 )
 
 

@@ -11,21 +11,25 @@ from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 _UNREPORTED = 2.0  # m: ns-3 reports a host only when a coordinate passes a whole meter
+# With each of these, ns-3 notes a position without writing it. Its poll then misses the move, so silence is no pause.
+_PACKETS = ("p", "pr", "wp", "wpr")
 
 
 def _read(source: Source) -> Movement:
     samples = Samples(source)
+    has_packets = False
     try:
         for opens, element in elements(source.path):
             if opens and element.tag == "node":
                 samples.add(element.line, element.require("id"), 0.0, element.number("locX"), element.number("locY"))
             elif opens and element.tag == "nu" and element.attributes.get("p") == "p":
                 samples.add(element.line, element.require("id"), *map(element.number, "txy"))
+            has_packets |= element.tag in _PACKETS
     except Truncated as error:
         source.accept_truncation(error)
     movement = samples.movement(stay=True, jumps=True)
     steps = np.concatenate([np.diff(path.times) for path in movement.trajectories])
-    if not steps.any():
+    if has_packets or not steps.any():
         return movement
     poll = float(np.median(steps[steps > 0]))
     return movement.replace(trajectories=[_with_pauses(path, poll, source) for path in movement.trajectories])

@@ -56,7 +56,8 @@ def _read(source: Source) -> Movement:
     for host, course in courses.items():
         if course.time < end:
             samples.add(course.line, host, end, *course.at(end))
-    return samples.movement(stay=True, jumps=True)
+    movement = samples.movement(stay=True, jumps=True)
+    return movement.replace(final_velocities={host: course.velocity for host, course in courses.items()})
 
 
 FORMAT = Format(

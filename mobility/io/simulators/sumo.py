@@ -93,7 +93,6 @@ _TABLE = Kind(
     missing="of floating car data",
     hint=f"expected {_HEADER}",
     may_break_off=True,
-    has_unused_columns=True,
 )
 
 

@@ -1,10 +1,13 @@
 """Reads when hosts were up from a table of states or periods: docs/how-to/simulate/scenarios.md, "Add churn"."""
 
 import math
-import re
-from collections.abc import Sequence
-from itertools import compress
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from itertools import compress, pairwise
 from pathlib import Path
+from statistics import median
 from typing import NamedTuple
 
 import numpy as np
@@ -13,10 +16,16 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import Options
-from roamcast.mobility.io.tables.column import is_numeric
+from roamcast.mobility.io.tables import periods, sessions, states
+from roamcast.mobility.io.tables.accounting import read_accounted
+from roamcast.mobility.io.tables.accounting.hosts import HostOf
+from roamcast.mobility.io.tables.column import MISSING, Cells, is_numeric
 from roamcast.mobility.io.tables.dates import CLOCK, DATE
-from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, roles_by_heading
-from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, Table, read_table
+from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, name_in, roles_by_heading
+from roamcast.mobility.io.tables.periods import Span
+from roamcast.mobility.io.tables.sessions import Change, Period, Stated
+from roamcast.mobility.io.tables.states import ENDINGS, IS_UP, Ending, word
+from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, NoColumns, Table, read_table
 from roamcast.mobility.io.tables.times import DAY, PERIOD_ROLES, Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
@@ -26,48 +35,38 @@ _ROLES = roles_by_heading(
         "time": f"{TIME_HEADINGS} eventtime",
         "date": DATE_HEADINGS,
         "node": f"nodenum machine machineid server serverid peer peerid {HOST_HEADINGS}",
-        "state": "state status updown eventtype event action type available alive",
+        "state": "state status updown eventtype event action type available alive reachable",
         "start": "start starttime eventstarttime started startedat begin since from",
         "end": "end endtime eventendtime eventstoptime ended endedat stop stoptime until to",
         "duration": "duration length",
         "down": "down downat offline leave left disconnected failed failedat failure failuretime failurestart "
-        "faultstart outagestart probstarted sessionend",
+        "faultstart outagestart probstarted sessionend downtime",
         "up": "up upat online join joined connected repaired repairedat repairtime restored recovered recoverytime "
-        "failureend faultend outageend probfixed sessionstart",
+        "failureend faultend outageend probfixed sessionstart uptime",
+        "cause": "cause reason",
     }
 )
+_TOTALS = ("downtime", "uptime")  # these headings may stand above lengths as well as above moments
 # The first of these sets of columns that fits counts.
 _SHAPES = (
     ("start", "end"),
     ("start", "duration"),
     ("down", "up"),
+    ("time", "state", "end"),
+    ("time", "state", "duration"),
     ("time", "state"),
     ("down", "duration"),
     ("up", "duration"),
 )
-_UP = "up 1 true on online available alive ok start started boot join joined add connected restored recovered faultend"
-_DOWN = (
-    "down 0 false off offline unavailable dead stop stopped shutdown crash crashed fail failed failure leave left "
-    "remove disconnected faultstart"
-)
-_IS_UP = dict.fromkeys(_UP.split(), True) | dict.fromkeys(_DOWN.split(), False)
-# Beside a period, these words say how an outage has ended, and only the next ones are states beyond doubt.
+# Beside a period, these words say how an outage has ended.
 _RESOLUTIONS = ("recovered", "restored", "resolved", "repaired", "fixed")
-_PLAIN_STATES = "up down 1 0 true false on off online offline available unavailable alive dead".split()
-# These states are events, so a host that was up has restarted.
-_BOOTS = ("boot", "start", "started")
-# A host that boots without a shutdown was down for this many seconds. The log does not say, so the outage is short.
-UNLOGGED_OUTAGE = 1.0
+_REMARKS = ("note", "notes", "remark", "remarks", "comment", "comments")
+_MIN_HEARTBEATS = 4  # rows of the usual host; fewer may be regular by chance
+_ROUNDING = 1.0  # s by which a stated duration may differ from the time between two rows
 _COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
 _STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, set columns such as "node,down,up,-"'
 
-
-class Period(NamedTuple):
-    """A period in the trace's own time (s). Either end may be infinite."""
-
-    start: float
-    end: float
-    line: int
+type Rows = dict[str, list[int]]  # by host
 
 
 class Availability(NamedTuple):
@@ -85,26 +84,39 @@ class Availability(NamedTuple):
 
 def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
     """Return the columns of the first shape that fits."""
+    totals = {role for role in ("down", "up") if role in index and name_in(headings[index[role]], _TOTALS)}
+    if len(totals) == 1 or {"time", "state"} <= index.keys():
+        index = {role: column for role, column in index.items() if role not in totals}
     if "up" in index and "down" not in index and "time" in index:  # a flag
         index.setdefault("state", index["up"])
+    if index.keys() >= {"start", "state"} and not index.keys() & {"time", "end", "duration"}:
+        index["time"] = index.pop("start")
     for shape in _SHAPES:
         if index.keys() >= {"node", *shape}:
-            optional = ("date",) if {"down", "up"} & {*shape} else ("date", "state")
+            optional = ("date", "cause") if {"down", "up"} & {*shape} else ("date", "cause", "state")
             return {role: index[role] for role in ("node", *shape, *optional) if role in index}
     return {}
 
 
 def _infer_headings(cells: Sequence[str]) -> list[str]:
     """Return the headings of a row with a time, a host and a state in words. Of two numbers, the time is first."""
-    states = [column for column, cell in enumerate(cells[:3]) if _word(cell) in _IS_UP and not is_numeric(cell)]
+    words = [column for column, cell in enumerate(cells[:3]) if word(cell) in IS_UP and not is_numeric(cell)]
     times = [column for column, cell in enumerate(cells[:3]) if CLOCK.match(cell) or DATE.match(cell)]
     times += [column for column, cell in enumerate(cells[:3]) if is_numeric(cell)]
-    if len(states) != 1 or len(cells) < 3 or not times:
+    if len(words) != 1 or len(cells) < 3 or not times:
         return []
     headings = ["node", "node", "node", FREE_TEXT]
-    headings[states[0]] = "state"
+    headings[words[0]] = "state"
     headings[times[0]] = "time"
     return headings
+
+
+def _select_hosts(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
+    """Return the time, and each other column as a host, whose role is its number."""
+    clock = {role: index[role] for role in ("time", "date") if role in index}
+    hosts = [column for column, cell in enumerate(headings) if cell and not name_in(cell, (*_REMARKS, *_ROLES))]
+    is_complete = "time" in clock and hosts and not index.keys() & {"node", "state"}
+    return clock | {str(column): column for column in hosts} if is_complete else {}
 
 
 KIND = Kind(
@@ -113,149 +125,231 @@ KIND = Kind(
     missing="for a host and its times",
     hint=_COLUMNS_HINT,
     infer=_infer_headings,
-    optional=("end", "duration", "down", "up"),
+    optional=("end", "duration", "down", "up", "cause"),
 )
+_COLUMN_PER_HOST = replace(KIND, select=_select_hosts, infer=lambda cells: [])
 
 
-def read(path: Path, options: Options) -> Availability:
-    """Read an availability trace with the options for tables. Raises TraceError."""
+def read(path: Path, options: Options, host_of: HostOf | None = None, is_run_copy: bool = False) -> Availability:
+    """Read an availability trace with the options for tables. Raises TraceError.
+
+    With `host_of`, a host may appear by its name and by its id. It gets the spelling of its first row.
+    `is_run_copy` says that the file is in a run's directory, so that it must not be refused.
+    """
     source = Source(path, (path,), options)
-    table = read_table(path, source, KIND)
+    return source.read_stored(partial(_read, host_of=host_of)) if is_run_copy else _read(source, host_of)
+
+
+def _read(source: Source, host_of: HostOf | None) -> Availability:
+    path = source.path
+    table = _read_table(source, host_of)
+    if source.is_lenient and "time" in table.columns:
+        table.columns = {role: column for role, column in table.columns.items() if role not in ("end", "duration")}
     if not table.lines:
         raise TraceError(path, None, "found no session; add rows below the header")
+    rows = _rows_by_host(table, host_of)
+    if table.columns.keys() & {*PERIOD_ROLES, "duration"} and not _looks_back(table, rows):
+        times, stated = _read_periods(table, rows)
+        seconds = np.array([edge for row in stated.values() for edge in row.span[:2] if edge < math.inf])
+        uptime = {}
+        for host, own in rows.items():
+            uptime[host] = sessions.from_periods(table.source, host, [stated[row] for row in own if row in stated])
+    else:
+        times = read_moments(table, "time", table.columns["node"].cells)
+        seconds = table.columns["time"].require(times.seconds)
+        uptime = _read_changes(table, seconds, rows)
+    lines = {host: table.lines[own[0]] for host, own in rows.items()}
+    warnings = [*table.source.warnings, *lint.check_names(list(uptime), path.name)]
+    first, last = float(seconds.min()), float(seconds.max())
+    return Availability(uptime, lines, first, last, times.is_dated, times.is_clock, table.source.phrases(), warnings)
+
+
+def _read_table(source: Source, host_of: HostOf | None) -> Table:
+    try:
+        return read_accounted(source.path, source, KIND, host_of)
+    except NoColumns:
+        with suppress(NoColumns):
+            if table := _stacked(read_table(source.path, source, _COLUMN_PER_HOST)):
+                return table
+        raise
+
+
+def _stacked(table: Table) -> Table | None:
+    """Return a table that has a column of states for each host with a row for each cell, or None for any other."""
+    hosts = [column for role, column in table.columns.items() if role.isdecimal()]
+    if not table.header or not all(word(cell) in IS_UP for host in hosts for cell in set(host.given)):
+        return None
+    cells = [(host.heading, row, cell) for host in hosts for row, cell in enumerate(host.cells) if cell not in MISSING]
+    lines = table.lines[:0]
+    lines.extend(table.lines[row] for _, row, _ in cells)
+    texts = {"node": [host for host, _, _ in cells], "state": [cell for _, _, cell in cells]}
+    for role in table.columns.keys() & {"time", "date"}:
+        own = list(table.columns[role].cells)
+        texts[role] = [own[row] for _, row, _ in cells]
+    columns = {
+        role: replace(table.columns.get(role, hosts[0]), cells=Cells(own), lines=lines) for role, own in texts.items()
+    }
+    return replace(table, columns=columns, lines=lines)
+
+
+def _rows_by_host(table: Table, host_of: HostOf | None) -> Rows:
     hosts = table.columns["node"]
     hosts.refuse(~hosts.where(bool), "expected a host")
-    rows_by_host: dict[str, list[int]] = {}
-    for row, host in enumerate(hosts.cells):
-        rows_by_host.setdefault(host, []).append(row)
-    sessions = {}
-    if "time" in table.columns:
-        times = read_moments(table, "time", hosts.cells)
-        seconds = table.columns["time"].require(times.seconds)
-        changes = list(zip(seconds.tolist(), table.lines, table.columns["state"].cells))
-        for host, rows in rows_by_host.items():
-            sessions[host] = _merge(path, host, _sessions_from_states(source, [changes[row] for row in rows]))
-    else:
-        times, periods = _read_periods(table)
-        seconds = np.array([edge for period, _ in periods for edge in period[:2] if edge < math.inf])
-        for host, rows in rows_by_host.items():
-            sessions[host] = _merge(path, host, _sessions_from_periods([periods[row] for row in rows]))
-    lines = {host: table.lines[rows[0]] for host, rows in rows_by_host.items()}
-    warnings = [*source.warnings, *lint.check_names(list(sessions), path.name)]
-    first, last = float(seconds.min()), float(seconds.max())
-    return Availability(sessions, lines, first, last, times.is_dated, times.is_clock, source.phrases(), warnings)
+    first_names: dict[int | str, str] = {}
+    spellings = {}
+    for name in dict.fromkeys(hosts.cells):
+        host = host_of(name) if host_of else None
+        spellings[name] = first_names.setdefault(name if host is None else host, name)
+    rows: Rows = {}
+    for row, name in enumerate(hosts.cells):
+        rows.setdefault(spellings[name], []).append(row)
+    return rows
 
 
-def _read_periods(table: Table) -> tuple[Times, list[tuple[Period, bool]]]:
-    """Return the first column of times, and each row's period with whether its host is up in it.
+def _endings(table: Table) -> list[Ending | None]:
+    """Return how the host of each row went down, if its cause or its state says so."""
+    endings: list[Ending | None] = [None] * len(table.lines)
+    for column in filter(None, map(table.columns.get, ("state", "cause"))):
+        endings = [ENDINGS.get(word(cell), ending) for cell, ending in zip(column.cells, endings)]
+    return endings
 
-    An empty end means that the period still lasts.
-    """
+
+def _state_words(table: Table, known: Sequence[str] = ()) -> list[str]:
+    """Return the state of each row, which is one of `IS_UP` or of `known`. Raises TraceError."""
+    words = []
+    for line, state in zip(table.lines, table.columns["state"].cells):
+        words.append(word(state))
+        if words[-1] not in IS_UP and words[-1] not in known:
+            raise TraceError(table.path, line, f"found the state {quote(state)}; {_STATES_HINT}")
+    return words
+
+
+def _read_changes(table: Table, seconds: np.ndarray, rows: Rows) -> dict[str, list[Period]]:
+    """Return the sessions of each host from its changes of state, or from polls, which repeat a state."""
+    all_changes = list(map(Change, seconds.tolist(), _state_words(table), _endings(table)))
+    changes = {host: sorted((all_changes[row] for row in own), key=lambda row: row[:2]) for host, own in rows.items()}
+    instants = {host: sorted({change.time for change in own}) for host, own in changes.items()}
+    step = _poll_step(changes.values())
+    interval = None
+    if step and all(IS_UP[change.state] for change in all_changes):  # as heartbeats, they tell of outages by silence
+        interval = periods.poll_interval(instants.values(), _MIN_HEARTBEATS)
+    uptime = {}
+    for host, times in instants.items():
+        if interval:
+            missed = list(periods.before_silences(times, interval, seconds.max()))
+            table.source.count(f"hosts down after {interval:g} s without a row", len(missed))
+            changes[host] += [Change(times[index] + interval, "down", None) for index in missed]
+        is_in_first_poll = times[0] - seconds.min() < step
+        uptime[host] = sessions.from_changes(table.source, changes[host], was_up=is_in_first_poll)
+    return uptime
+
+
+def _poll_step(hosts: Iterable[Sequence[Change]]) -> float:
+    """Return the usual time (s) between the rows of a host if they are polls, or 0 if they are changes."""
+    pairs = [(a, b) for own in hosts for a, b in pairwise(own) if a.time < b.time]
+    repeats = sum(a.state == b.state and a.state in (*states.PLAIN, *states.FLAGS, "ok") for a, b in pairs)
+    return median(b.time - a.time for a, b in pairs) if 2 * repeats > len(pairs) else 0.0
+
+
+def _looks_back(table: Table, rows: Rows) -> bool:
+    """Return whether each duration is the time since the host's previous row, so that it tells nothing new."""
+    if not table.columns.keys() >= {"time", "duration"}:
+        return False
+    times = read_moments(table, "time", table.columns["node"].cells)
+    lengths = read_ends(table, "duration", times) - times.seconds
+    errors = []
+    for own in rows.values():
+        order = np.array(own)[times.seconds[own].argsort()]
+        errors += np.abs(np.diff(times.seconds[order]) - lengths[order[1:]]).tolist()
+    known = [error for error in errors if not math.isnan(error)]
+    changes_state = len({IS_UP.get(state) for state in _state_words(table, _RESOLUTIONS)}) > 1
+    return np.isnan(lengths).all() or (changes_state and bool(known) and max(known) <= _ROUNDING)
+
+
+def _read_periods(table: Table, rows: Rows) -> tuple[Times, dict[int, Stated]]:
+    """Return the first column of times, and the period of each row that has one. With an empty end, it still lasts."""
     columns = table.columns
-    first, second = (role for role in columns if role in (*PERIOD_ROLES, "duration"))
+    first, second = (role for role in columns if role in ("time", *PERIOD_ROLES, "duration"))
     if first in ("end", "duration"):
         first, second = second, first
     times = read_moments(table, first, columns["node"].cells)
     starts = times.seconds
     ends = np.nan_to_num(read_ends(table, second, times), nan=math.inf)
-    if "state" in columns:
-        are_up = [_is_session(table, line, state) for line, state in zip(table.lines, columns["state"].cells)]
-    else:
-        are_up = [first != "down"] * len(starts)
-    is_clock = CLOCK.match(columns[second].first) and second != "duration"
-    if is_clock and (is_overnight := (ends < math.inf) & (np.nan_to_num(ends) % DAY < starts % DAY)).any():
-        if second in ("down", "up") and is_overnight.all() and (ends - starts > DAY / 2).all():
-            ends -= DAY  # only a step back by more than twelve hours passes midnight
-        else:
-            table.source.guess("periods that end before they start are taken to pass midnight", "give them dates")
-    if second in ("down", "up") and not (starts < ends).any() and (ends < math.inf).all():  # the second begins them all
-        starts, ends = ends, np.nan_to_num(starts, nan=math.inf)
+    is_blank = np.isnan(starts) & np.isinf(ends) & ~np.isnan(starts).all()
+    are_up = _are_up(table) if "state" in columns else [first != "down"] * len(starts)
+    if CLOCK.match(columns[second].first) and second != "duration":
+        ends = _overnight(table, second, starts, ends)
+    if second in ("down", "up") and not (starts < ends).any() and (ends < math.inf)[~is_blank].all():
+        starts, ends = (
+            np.where(is_blank, math.nan, ends),
+            np.nan_to_num(starts, nan=math.inf),
+        )  # the second begins them all
         are_up = [second == "up"] * len(starts)
-    columns[first].require(starts)
+    is_blank &= not any(are_up)  # in a list of outages, such a host has had none
+    columns[first].refuse(np.isnan(starts) & ~is_blank, "expected a value")
     columns[second].refuse(ends < starts, "expected start <= end, but the period ends before it starts")
     if first == "start" and "state" not in columns:  # a list of outages does not begin with all hosts down
         up_at_zero = set(compress(columns["node"].cells, starts == 0))
-        if up_at_zero != set(columns["node"].cells) or "" in table.roles:
+        if up_at_zero != set(columns["node"].cells) or "" in table.roles or "cause" in columns:
             raise table.error(f"found periods that could be uptime or downtime; set {_choices(table)}")
         table.source.guess("periods are read as uptime", f"set {_choices(table)}")
-    return times, list(zip(map(Period, starts.tolist(), ends.tolist(), table.lines), are_up))
+    if name_in(columns[first].heading, _TOTALS) and not table.source.options.columns:
+        _refuse_totals(table, times, starts, ends, rows)
+    if first == "time":
+        _follow_later_rows(starts, ends, are_up, rows)
+    stated = map(Stated, map(Span, starts.tolist(), ends.tolist(), are_up, table.lines), _endings(table))
+    return times, {row: one for row, one in enumerate(stated) if not is_blank[row]}
+
+
+def _overnight(table: Table, role: str, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """Return the ends (s) of periods with times of day. Only a step back by more than twelve hours passes midnight."""
+    is_overnight = (ends < math.inf) & (np.nan_to_num(ends) % DAY < starts % DAY)
+    is_long = is_overnight & (ends - starts > DAY / 2)
+    if role in ("down", "up") and is_long[~np.isnan(starts)].all():
+        return ends - DAY
+    if is_long.any():
+        hint = "the period could end on the next day or be written backwards, so give both ends a date"
+        table.source.doubt(table.columns[role].error_in(int(is_long.argmax()), hint))
+    table.source.count("periods across midnight", is_overnight.sum())
+    return ends
 
 
 def _choices(table: Table) -> str:
-    uptime = table.columns_key(start="up", end="down", state="-")
-    downtime = table.columns_key(start="down", end="up", state="-").removeprefix("columns = ")
+    start = "time" if "time" in table.columns else "start"
+    state = "-" if "cause" in table.columns or not any(_endings(table)) else "cause"
+    uptime = table.columns_key({start: "up", "end": "down", "state": state})
+    downtime = table.columns_key({start: "down", "end": "up", "state": state}).removeprefix("columns = ")
     return f"{uptime} for uptime, or {downtime} for downtime"
 
 
-def _is_session(table: Table, line: int, state: str) -> bool:
-    """Return whether a host is up in a period with this state."""
-    if _word(state) in _RESOLUTIONS:
-        return False
-    is_up = _is_up(table.path, line, state)
-    if _word(state) not in _PLAIN_STATES:  # "stopped" may also say how a session has ended
-        reading = f"periods with the state {quote(state)} are read as {'uptime' if is_up else 'downtime'}"
-        table.source.guess(reading, f"set {_choices(table)}")
-    return is_up
+def _are_up(table: Table) -> list[bool]:
+    """Return whether the host of each row is up in its period."""
+    words = _state_words(table, _RESOLUTIONS)
+    are_events = "time" in table.columns
+    are_up = [IS_UP.get(state, False) and (are_events or state not in _RESOLUTIONS) for state in words]
+    if are_events:  # the length of a restart is that of its outage
+        return [is_up and state not in states.RESTARTS for is_up, state in zip(are_up, words)]
+    unclear = set(words) - {*states.PLAIN, *states.FLAGS, *_RESOLUTIONS}
+    if len(set(are_up)) == 1 and unclear == set(words):  # "stopped" may also say how a session has ended
+        found = f"found periods whose {quote(table.columns['state'].heading)} could be their state or their end"
+        table.source.doubt(table.error(f"{found}; set {_choices(table)}"))
+    return are_up
 
 
-def _sessions_from_states(source: Source, changes: Sequence[tuple[float, int, str]]) -> list[Period]:
-    """Return a host's sessions from the time, line and state of its rows. Before them, it is in the other state."""
-    sessions = []
-    since: float | None = None
-    open_faults = 0  # they may overlap, unlike states
-    for position, (time, line, state) in enumerate(sorted(changes)):
-        is_up = _is_up(source.path, line, state)
-        open_faults = max(open_faults + {"faultstart": 1, "faultend": -1}.get(_word(state), 0), 0)
-        if position == 0 and not is_up:
-            since = -math.inf
-        if since is not None and _word(state) in _BOOTS and since < time - UNLOGGED_OUTAGE:
-            source.guess(f"boots without a shutdown are outages of {UNLOGGED_OUTAGE:g} s", "add the shutdowns")
-            sessions.append(Period(since, time - UNLOGGED_OUTAGE, line))
-            since = None
-        if is_up and since is None and not open_faults:
-            since = time
-        elif not is_up and since is not None:
-            sessions.append(Period(since, time, line))
-            since = None
-    if since is not None:
-        sessions.append(Period(since, math.inf, changes[-1][1]))
-    return sessions
+def _refuse_totals(table: Table, times: Times, starts: np.ndarray, ends: np.ndarray, rows: Rows) -> None:
+    """Refuse "down time" and "up time" unless they have dates, or the periods of a host follow each other."""
+    pairs = [(a, b) for own in rows.values() for a, b in pairwise(sorted(own, key=starts.__getitem__))]
+    if not (times.is_dated or (pairs and all(ends[a] <= starts[b] for a, b in pairs))):
+        found = f"found {quote(table.columns['down'].heading)} and {quote(table.columns['up'].heading)}"
+        raise table.error(f"{found}, which could be lengths of time; if they are moments, set {table.columns_key()}")
 
 
-def _sessions_from_periods(periods: Sequence[tuple[Period, bool]]) -> list[Period]:
-    """Return a host's sessions, or the time between its outages if no row is a session."""
-    if sessions := [period for period, is_up in periods if is_up]:
-        return sessions
-    since = -math.inf
-    for outage in sorted(period for period, _ in periods):
-        if since < outage.start:
-            sessions.append(Period(since, outage.start, outage.line))
-        since = max(since, outage.end)
-    if since < math.inf:
-        last_outage, _ = periods[-1]
-        sessions.append(Period(since, math.inf, last_outage.line))
-    return sessions
-
-
-def _merge(path: Path, host: str, sessions: Sequence[Period]) -> list[Period]:
-    """Sort a host's sessions, and join those without a gap between them."""
-    merged: list[Period] = []
-    for session in sorted(sessions):
-        if merged and session.start < merged[-1].end:
-            found = f"found a session of host {quote(host)} that overlaps another (line {merged[-1].line})"
-            hint = 'merge the two, or use columns such as "node,down,up" if rows are outages'
-            raise TraceError(path, session.line, f"{found}; {hint}")
-        if merged and session.start == merged[-1].end:
-            session = session._replace(start=merged.pop().start)
-        merged.append(session)
-    return merged
-
-
-def _is_up(path: Path, line: int, state: str) -> bool:
-    if (is_up := _IS_UP.get(_word(state))) is None:
-        raise TraceError(path, line, f"found the state {quote(state)}; {_STATES_HINT}")
-    return is_up
-
-
-def _word(state: str) -> str:
-    return re.sub(r"[\W_]", "", state.lower())
+def _follow_later_rows(starts: np.ndarray, ends: np.ndarray, are_up: Sequence[bool], rows: Rows) -> None:
+    """Adjust `ends` in a log of events. There, a state holds until the next row, and the last recovery for good."""
+    for own in rows.values():
+        order = sorted(own, key=lambda row: (starts[row], ends[row]))
+        for row, following in pairwise(order):
+            if ends[row] == math.inf or abs(ends[row] - starts[following]) < _ROUNDING:
+                ends[row] = starts[following]
+        if len(order) > 1 and are_up[order[-1]] and not are_up[order[-2]] and ends[order[-2]] == starts[order[-1]]:
+            ends[order[-1]] = math.inf

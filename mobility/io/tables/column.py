@@ -40,9 +40,12 @@ class Cells:
         return self.translated({})
 
     def extend(self, cells: Iterable[str]) -> None:
-        """Add texts without NUL, which separates them."""
+        """Add texts. They lose any NUL, which separates them."""
         for block in batched(cells, BLOCK):
-            self._data += "\0".join(block).encode(errors="replace")
+            text = "\0".join(block)
+            if text.count("\0") >= len(block):
+                text = "\0".join(cell.replace("\0", "") for cell in block)
+            self._data += text.encode(errors="replace")
             self._bounds.append(len(self._data))
 
     def translated(self, table: Mapping[int, int | None]) -> Iterator[str]:
@@ -79,7 +82,16 @@ class Column:
     @cached_property
     def shapes(self) -> set[str]:
         """The given cells with 1 for each digit above 0. They are few, and therefore quick to match."""
-        return set(self.cells.translated(str.maketrans("23456789", "11111111"))) - MISSING
+        return self._all_shapes - MISSING
+
+    @cached_property
+    def _all_shapes(self) -> set[str]:
+        return set(self.cells.translated(str.maketrans("23456789", "11111111")))
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether no cell is missing."""
+        return self._all_shapes.isdisjoint(MISSING)
 
     @cached_property
     def marks(self) -> list[str]:
@@ -93,6 +105,10 @@ class Column:
     def mapped(self, change: Callable[[str], str]) -> Column:
         """Return the column with its given cells changed."""
         return replace(self, cells=Cells(cell if cell in MISSING else change(cell) for cell in self.cells))
+
+    def sampled(self, step: int) -> Column:
+        """Return the column with its first row, and every row that is a multiple of `step` further down."""
+        return replace(self, cells=Cells(islice(self.cells, 0, None, step)), lines=self.lines[::step])
 
     def without(self, suffix: str) -> Column:
         """Return the column without these characters, and blanks, at the end of its numbers."""
@@ -133,7 +149,9 @@ class Column:
             cell = next(cell for cell in self.given if not _NUMBERS[mark].fullmatch(cell))
             notation = f" with the decimal mark {quote(mark)}, as in the other cells" if is_numeric(cell) else ""
             raise self.error(cell, f"expected a number{notation}")
-        return ("nan" if cell in MISSING else cell for cell in self.cells.translated(_TO_PLAIN[mark]))
+        needs_translation = {*map(ord, "".join(self.shapes))} & _TO_PLAIN[mark].keys()
+        cells = self.cells.translated(_TO_PLAIN[mark] if needs_translation else {})
+        return cells if self.is_complete else ("nan" if cell in MISSING else cell for cell in cells)
 
     def decimal_mark(self, others: Iterable[Column], separator: str) -> str:
         """Return the decimal mark that the cells show, or else the table's `others`. Raises TraceError.

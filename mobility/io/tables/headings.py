@@ -21,12 +21,12 @@ HOST_HEADINGS = (
 DEGREES = {"deg": 1.0, "e7": 1e-7, "semicircles": 180 / 2**31}
 HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading of the next column
 _QUALIFIERS = re.compile(
-    r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord|no|nr|num|number)$"
+    r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|a?msl|position|pos|coord|no|nr|num|number)$"
 )
 _SPELLINGS = {
     "s": "sec secs second seconds",
     "ms": "msec millis milliseconds",
-    "us": "µs μs micros microseconds",
+    "us": "µs μs usec micros microseconds",
     "ns": "nanos nanoseconds",
     "min": "mins minutes",
     "h": "hr hrs hours",
@@ -68,6 +68,11 @@ def name_in(heading: str, known: Container[str]) -> str | None:
     if name not in known:
         name = _QUALIFIERS.sub("", name)
     return name if name in known else None
+
+
+def words_in(heading: str) -> set[str]:
+    """Return the words of a heading in lower case, without its unit and its digits."""
+    return set(re.findall(r"[^\W\d]+", " ".join(_split(heading)[0])))
 
 
 def unit_in(heading: str) -> str | None:

@@ -2,19 +2,20 @@
 
 import math
 import re
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import compress, islice
+from itertools import compress, count, islice
 
 import numpy as np
 
 from roamcast.mobility import extent
 from roamcast.mobility.io.base import Head, Match, Source
-from roamcast.mobility.io.options import METERS
+from roamcast.mobility.io.options import METERS, Options
 from roamcast.mobility.io.samples import NO_FIX, UNTIMED, Samples
-from roamcast.mobility.io.tables import headings
+from roamcast.mobility.io.tables import headings, states
+from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.column import BLOCK, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import container_of, head_rows
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
@@ -37,23 +38,30 @@ _ROLES = headings.roles_by_heading(
         "point": "wkt geometry geom thegeom stastext point position location coordinates",
         "latlon": "latlon",
         "fix": "fix valid",
+        "state": "state",
     }
 )
 _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _NO_FIX = ("none", "no fix", "0", "f", "false", "no", "invalid")
 _MIN_EXTENT = 0.5  # m; a smaller trace with many decimals may have degrees
+_MIN_SCALED = 1e6  # a larger latitude or longitude is an integer of a receiver
+_MIN_FIXES = 10  # needed to tell a receiver's log from paths that were written by hand
+_MIN_ROWS = 4  # needed to tell the shape of a track
 _SPARK_PART = re.compile(r"part-\d{5}")
 _HEMISPHERES = {"lon": ("E", "W"), "lat": ("N", "S")}  # positive, negative
 _ROME_TAXIS = re.compile(r"\d+;\d{4}-\d\d-\d\d [\d:.]+[-+]\d\d;POINT\(")  # CRAWDAD roma/taxi
 
 
-def _select(index: dict[str, int], cells: Sequence[str], in_meters: bool = False) -> dict[str, int]:
-    """Keep one way of giving the position. Degrees take precedence."""
+def _select(index: dict[str, int], cells: Sequence[str], options: Options = Options()) -> dict[str, int]:
+    """Keep one way of giving the position. Degrees take precedence. In a header, "state" may mean anything."""
+    in_meters = options.coordinates == "meters"
     choices = [("x", "y"), ("lon", "lat")] if in_meters else [("lon", "lat"), ("x", "y")]
     position = next((roles for roles in (*choices, ("latlon",), ("point",)) if index.keys() >= set(roles)), None)
     if position is None or not index.keys() & {"time", "node"}:
         return {}
     selected = {role: index[role] for role in (*position, "time", "date", "node", "z", "fix") if role in index}
+    if options.columns and "state" in index:
+        selected["state"] = index["state"]
     for role in _HEMISPHERES.keys() & selected.keys():
         following = index[role] + 1
         if following < len(cells) and re.fullmatch(headings.HEMISPHERE, cells[following]):
@@ -92,11 +100,11 @@ def recognize(containers: Sequence[str], head: Head) -> Match:
 
 def read(source: Source) -> Movement:
     """Read all files of a source. A file without a host column is one host. Raises TraceError."""
-    kind = replace(KIND, select=partial(_select, in_meters=source.options.coordinates == "meters"))
+    kind = replace(KIND, select=partial(_select, options=source.options))
     are_parts = any(file.parent != source.path or _SPARK_PART.match(file.name) for file in source.files)
     samples = Samples(source)
     paths = [source.path] if are_parts else source.files
-    tables = [read_table(path, source, kind) for path in paths]
+    tables = [read_accounted(path, source, kind) for path in paths]
     degrees = set[bool]()
     for table, times in zip(tables, _times_of_all(source, tables)):
         degrees.add(_add_rows(table, times, kind, samples))
@@ -121,8 +129,7 @@ def _times_of_all(source: Source, tables: Sequence[Table]) -> list[np.ndarray]:
 
 def _times(table: Table) -> Times:
     if not table.source.options.columns and _labels_points(table.columns):
-        reading = f"the column {quote(table.columns.pop('node').heading)} is taken to label the points of one host"
-        table.source.guess(reading, f"use {table.columns_key()} for hosts, or {table.columns_key(node='-')}")
+        _drop_hosts(table)
     hosts = table.columns["node"].cells if "node" in table.columns else Cells()
     if "time" in table.columns:
         return read_moments(table, "time", hosts)
@@ -133,23 +140,31 @@ def _times(table: Table) -> Times:
 def _add_rows(table: Table, times: np.ndarray, kind: Kind, samples: Samples) -> bool:
     """Add a table's positions, and return whether they are in degrees."""
     source = table.source
+    points, degrees = _points(table)
+    is_gps_log = degrees and "node" in table.columns and not source.options.columns
+    if is_gps_log and _take_turns(table.columns["node"], times, points):
+        _drop_hosts(table)
     file_name = samples.begin(table.path)
     hosts = table.columns["node"].cells if "node" in table.columns else Cells([file_name] * len(times))
     if "node" not in table.columns:
         samples.declare(1, file_name, once=True)
-    points, degrees = _points(table)
     is_timed = ~np.isnan(times)
     is_placed = ~np.isnan(points[:, 0])
     if "fix" in table.columns and not source.options.no_fix:
         is_placed &= table.columns["fix"].where(lambda cell: cell.lower() not in _NO_FIX)
     is_absent = is_timed & _marks_absence(table, degrees)
-    is_used = (is_timed & is_placed) | is_absent
     source.count("empty positions read as absences", is_absent.sum())
+    if "state" in table.columns:
+        is_down = is_timed & states.down_rows(table.columns["state"])
+        source.count("rows of hosts that are down", is_down.sum())
+        points[is_down] = math.nan
+        is_absent |= is_down
+    is_used = (is_timed & is_placed) | is_absent
     source.count(NO_FIX, (is_timed & ~is_used).sum())
-    if "node" in table.columns:
+    if "node" in table.columns and not is_timed.all():
         is_used |= is_placed & table.columns["node"].where(bool)
-    elif not source.options.columns and "" in table.roles:
-        _refuse_merged_hosts(table, kind, times, points)
+    if not source.options.columns and table.unused:
+        _refuse_merged_hosts(table, kind, hosts, times, points)
     source.count(UNTIMED, (~is_timed & ~is_used).sum())
     table.columns.clear()  # frees their memory
     lines = np.asarray(table.lines)
@@ -168,6 +183,31 @@ def _labels_points(columns: Mapping[str, Column]) -> bool:
     return labels.total() == len(labels) and len(set(columns["time"].cells)) > 2
 
 
+def _take_turns(labels: Column, times: np.ndarray, points: np.ndarray) -> bool:
+    """Return whether each label goes on with the track of the one before, as the ids of a receiver's chips do."""
+    has_shared_times = len(np.unique(times[:BLOCK])) < len(times[:BLOCK])
+    if len(times) < _MIN_FIXES or has_shared_times or np.isnan(times + points[:, 0]).any():
+        return False
+    order = times.argsort()
+    hosts = _numbered(labels.cells)[order]
+    is_handover = np.diff(hosts) != 0
+    if not 0 < is_handover.sum() == hosts.max() < len(times) / 2:
+        return False
+    pauses, steps = np.diff(times[order]), _steps(points[order, :2])
+    return all(each[is_handover].max() <= 2 * np.median(each[~is_handover]) for each in (pauses, steps))
+
+
+def _drop_hosts(table: Table) -> None:
+    reading = f"the column {quote(table.columns.pop('node').heading)} is taken to label the points of one host"
+    table.source.guess(reading, f"use {table.columns_key()} for hosts, or {table.columns_key({'node': '-'})}")
+
+
+def _numbered(cells: Iterable[Hashable]) -> np.ndarray:
+    """Return a number for each cell, from 0 in the order of their first appearance."""
+    numbers = defaultdict[Hashable, int](count().__next__)
+    return np.fromiter(map(numbers.__getitem__, cells), np.int32)
+
+
 def _refuse_second_positions(table: Table, hosts: Cells) -> None:
     first_lines: dict[str, int] = {}
     for line, host in zip(table.lines, hosts):
@@ -176,25 +216,27 @@ def _refuse_second_positions(table: Table, hosts: Cells) -> None:
             raise TraceError(table.path, line, f"{found}; give each host one row, or add times, or {_COLUMNS_HINT}")
 
 
-def _refuse_merged_hosts(table: Table, kind: Kind, times: np.ndarray, points: np.ndarray) -> None:
+def _refuse_merged_hosts(table: Table, kind: Kind, hosts: Cells, times: np.ndarray, points: np.ndarray) -> None:
     """Refuse a track that leaps to and fro, if an unused column divides it into far shorter ones."""
-    rows = np.flatnonzero(~np.isnan(times + points[:, 0]))
+    rows = np.flatnonzero(_numbered(hosts) == 0) if "node" in table.columns else np.arange(len(times))
+    rows = rows[~np.isnan(times[rows] + points[rows, 0])]
     rows = rows[times[rows].argsort(kind="stable")]
     track = points[rows, :2]
     length = _steps(track).sum()
-    if len(rows) < 4 or length <= max(2, len(rows) / 20) * np.hypot(*np.ptp(track, axis=0)):
+    if len(rows) < _MIN_ROWS or length <= max(2, len(rows) / 20) * np.hypot(*np.ptp(track, axis=0)):
         return
-    unused = {str(column): column for column, role in enumerate(table.roles) if not role}
-    kind = replace(kind, select=lambda index, cells: _select(index, cells) and _select(index, cells) | unused)
-    columns = read_table(table.path, Source(table.path, table.source.files, table.source.options), kind).columns
-    for role, column in unused.items():
-        labels, groups = np.unique(np.array(list(columns[role].cells))[rows], return_inverse=True)
+    source = Source(table.path, table.source.files, table.source.options)
+    for position, column in read_table(table.path, source, kind, lambda heading, cells: True).spare.items():
+        groups = _numbered(_numbered(column.cells)[rows].tolist())
         order = groups.argsort(kind="stable")
         divided_length = _steps(track[order])[np.diff(groups[order]) == 0].sum()
-        if 2 * len(labels) <= len(rows) and 4 * divided_length < length:
-            table.roles[column] = "node"
-            found = f"found no column of hosts, but {quote(columns[role].heading)} seems to tell several apart"
-            raise table.error(f"{found}; use {table.columns_key()}, or {table.columns_key(node='-')} for one host")
+        if position in table.unused and 2 * (groups.max() + 1) <= len(rows) and 4 * divided_length < length:
+            found = f"found a track that leaps to and fro, but {quote(column.heading)} seems to tell several apart"
+            choices = (
+                f"use {table.columns_key({position: 'node', 'node': '-'})}, or {table.columns_key()} to set it aside"
+            )
+            both = "give each host its own name, or " if "node" in table.columns else ""
+            raise table.error(f"{found}; {both}{choices}")
 
 
 def _steps(track: np.ndarray) -> np.ndarray:
@@ -205,14 +247,14 @@ def _marks_absence(table: Table, degrees: bool) -> np.ndarray:
     """Return whether each row has an empty position that means an absence. In a GPS log, it means no fix."""
     column = next(column for role, column in table.columns.items() if role in ("x", "lon", "point", "latlon"))
     is_gps_log = degrees and tuple(table.header[:2]) != WRITTEN_HEADINGS
-    return ~column.where(bool) & (not is_gps_log)
+    return np.zeros(len(table.lines), bool) if is_gps_log or column.is_complete else ~column.where(bool)
 
 
 def _points(table: Table) -> tuple[np.ndarray, bool]:
-    """Return x, y and the height of each row (k, 3), NaN where they are missing, and whether x and y are degrees."""
+    """Return x, y and any height of each row (k, 2 or 3), NaN where missing, and whether x and y are degrees."""
     columns = table.columns
     options = table.source.options
-    points = np.full((len(table.lines), 3), math.nan)
+    points = np.full((len(table.lines), 3 if columns.keys() & {"z", "point", "latlon"} else 2), math.nan)
     degrees = bool(columns.keys() & {"lat", "latlon"}) or options.coordinates == "degrees"
     if degrees and options.coordinates == "meters":
         raise table.error(f"found both degrees and meters for the columns; {_COLUMNS_HINT}")
@@ -237,6 +279,7 @@ def _points(table: Table) -> tuple[np.ndarray, bool]:
         column = columns[axes[0]]
     if not (degrees or options.coordinates or options.length_unit or column.unit):
         _refuse_possible_degrees(column, points[:, :2], is_wkt="point" in columns)
+        table.source.assumed_units["length_unit"] = "m"
     if "z" in columns:  # MTK loggers write "98.4 m"
         points[:, 2] = table.measures(columns["z"].without("mM"), METERS, options.length_unit)
     return points, degrees
@@ -259,6 +302,12 @@ def _degrees(table: Table, role: str, axis: str) -> np.ndarray:
     column = table.columns[role]
     positive, negative = _HEMISPHERES[axis]
     values = table.measures(column.without(f"{positive}{negative}°"), headings.DEGREES)
+    if not column.unit and np.fmax.reduce(np.abs(values), initial=0.0) > _MIN_SCALED:
+        keys = [
+            table.columns_key({name: f"{name}_{unit}" for name in ("lat", "lon", "x", "y")})
+            for unit in ("e7", "semicircles")
+        ]
+        raise column.error(column.first, f"use {keys[0]} for degrees times 10^7, or {keys[1]} for Garmin's unit")
     is_negative = table.columns.get(f"{role}_sign", column).where(lambda cell: cell.endswith(negative))
     return np.where(is_negative, -np.abs(values), values)
 

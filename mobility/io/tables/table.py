@@ -21,7 +21,7 @@ from roamcast.mobility.io.base import HEAD_LINES, Head, Source
 from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables.column import BLOCK, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import Container, head_rows
-from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, Row, Rows, trimmed
+from roamcast.mobility.io.tables.delimited import MAX_COLUMNS, SPREADSHEET_ERRORS, Row, Rows, trimmed
 from roamcast.mobility.io.tables.headings import ZONE, find_roles, is_unit, name_in, unit_in
 from roamcast.mobility.io.textfile import FormatMismatch, TraceError, Truncated, WrongEncoding, list_folder
 from roamcast.mobility.io.values import quote
@@ -30,11 +30,21 @@ from roamcast.util import csv_export
 SKIPPED = "-"  # as a heading
 FREE_TEXT = "*"  # as the last heading, it takes any number of cells
 _HOST_ROLES = ("node", "host", "sender", "receiver", "a", "b")
-_MAX_UNUSED, _MAX_FOUND = 4, 12  # headings that the summary and a refusal list
+_MAX_FOUND = 12  # headings that a refusal lists
 _VALUE = re.compile(r"^[-+.]?\d|\d:\d\d|^POINT\b")
-_TOTALS = frozenset(("grand total", "total", "totals", "sum", "summe", "gesamt"))
+_TOTALS = {
+    case(word)
+    for word in ("grand total", "total", "totals", "sum", "summe", "gesamt")
+    for case in (str.lower, str.capitalize, str.title, str.upper)
+}
 _SAVED_INTEGER = re.compile(r"\d\.\d{18}e\+[01]\d")  # as numpy.savetxt writes the number of a host
 _DATE_ROLES = {"startdate": "start", "enddate": "end"}
+
+type IsWanted = Callable[[str, Sequence[str]], bool]  # given a column's heading and its first cells
+
+
+class NoColumns(TraceError):
+    """A table lacks the columns of its kind."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,7 +59,7 @@ class Kind:
     infer: Callable[[Sequence[str]], list[str]] = lambda cells: []  # the headings of a table with this row, if evident
     optional: tuple[str, ...] = ()  # roles whose cells may be empty, besides the numbered ones
     may_break_off: bool = False  # its last row may be incomplete, as after a logger's flat battery
-    has_unused_columns: bool = False  # by the definition of its format, so they need no mention
+    unquoted: str = ""  # the role of a column whose text may have the separator, because its writer quotes nothing
     may_have_totals: bool = True  # false if a row's first cell may be any word
     max_rows: int = MAX_SAMPLES
     mismatch: type[TraceError] = TraceError  # raised for a table of another shape
@@ -81,6 +91,10 @@ class Table:
     columns: dict[str, Column] = field(default_factory=dict)  # in the order of the file
     lines: array[int] = field(default_factory=lambda: array("I"))  # of the rows
     roles: list[str] = field(default_factory=list)  # of all columns, "" for an unused one
+    unused: dict[int, str] = field(
+        default_factory=dict
+    )  # by position: the heading of a column with content but no role
+    spare: dict[int, Column] = field(default_factory=dict)  # by position: those unused columns that have been read
     header: list[str] = field(default_factory=list)  # empty if the file has none
     header_line: int = 0
     is_truncated: bool = False  # its last row broke off
@@ -89,9 +103,29 @@ class Table:
         """Return an error about the header."""
         return TraceError(self.path, self.header_line, problem)
 
-    def columns_key(self, **renamed: str) -> str:
-        """Return the key `columns` for this table with some roles renamed, for a message."""
-        return f'columns = "{",".join(renamed.get(role, role or SKIPPED) for role in self.roles)}"'
+    def columns_key(self, renamed: Mapping[str | int, str] = {}) -> str:
+        """Return the key `columns` for this table, for a message. Columns get new names by position or by role."""
+        names = []
+        for position, role in enumerate(self.roles):
+            keeps_heading = role.isdecimal() or role.endswith("_sign")
+            name = self.columns[role].heading if keeps_heading else role or SKIPPED
+            names.append(renamed.get(position) or renamed.get(role, name))
+        return f'columns = "{",".join(names)}"'
+
+    def use(self, position: int, role: str) -> None:
+        """Give a spare column a role. The column that had it becomes unused, or an attribute if the other was one."""
+        is_attribute = self.roles[position].isdecimal()
+        columns = self.columns | {role: self.spare.pop(position)}
+        if role in self.columns:
+            former = self.roles.index(role)
+            self.roles[former] = str(former) if is_attribute else ""
+            if is_attribute:
+                columns[str(former)] = self.columns[role]
+            else:
+                self.unused[former] = self.columns[role].heading
+        self.roles[position] = role
+        self.unused.pop(position, None)
+        self.columns = {role: columns[role] for role in self.roles if role in columns}
 
     def plain_numbers(self, column: Column) -> Iterator[str]:
         """Return a column's numbers as Python writes them, and "nan" for missing ones."""
@@ -127,15 +161,18 @@ def listed(headings: Sequence[str], most: int = _MAX_FOUND) -> str:
     return ", ".join([*map(quote, headings[:most]), *["..."] * (len(headings) > most)])
 
 
-def read_table(path: Path, source: Source, kind: Kind) -> Table:
-    """Read a file with the options of `source`, and note there what was assumed or skipped. Raises TraceError."""
+def read_table(path: Path, source: Source, kind: Kind, is_wanted: IsWanted = lambda heading, cells: False) -> Table:
+    """Read a file with the options of `source`, and note there what was assumed or skipped. Raises TraceError.
+
+    `is_wanted` chooses the spare columns. Unless a format defines all columns, call `accounting.read_accounted`.
+    """
     table = Table(path, source, Container(source, kind.is_header, kind.max_rows))
     try:
         rows = _rows_of_parts(table) if os.path.isdir(path) else table.container.rows(path)
         head = list(islice(rows, HEAD_LINES))
         headings = _find_headings(table, head, kind)
         body = _take_header(table, head, headings, kind)
-        _add_columns(table, headings, body, kind)
+        _add_columns(table, headings, body, kind, is_wanted)
         _fill(table, _checked(table, chain(body, rows), headings, kind), kind)
     except WrongEncoding as error:
         hint = 'or name its code page, such as encoding = "cp1252" for Western Europe or "cp1251" for Cyrillic'
@@ -171,7 +208,8 @@ def _find_headings(table: Table, head: Sequence[Row], kind: Kind) -> list[str]:
     if not kind.assign(headings):
         found = max((cells for cells in rows if not any(map(is_value, cells))), key=len, default=[])
         seen = f"the headings are {listed(found)}; " if len(found) > 1 else ""
-        raise kind.mismatch(table.path, table.header_line, f"found no columns {kind.missing}; {seen}{kind.hint}")
+        error = NoColumns if kind.mismatch is TraceError else kind.mismatch
+        raise error(table.path, table.header_line, f"found no columns {kind.missing}; {seen}{kind.hint}")
     return headings
 
 
@@ -191,7 +229,7 @@ def _take_header(table: Table, head: list[Row], headings: Sequence[str], kind: K
         table.source.count("lines above the header skipped", start - 1 + len(table.container.titles))
     if not table.source.options.columns and table.header != headings:
         if not find_roles(table.header, kind.roles).items() <= index.items():  # it contradicts the inferred ones
-            raise table.error(f"found no columns {kind.missing}; {kind.hint}")
+            raise NoColumns(table.path, table.header_line, f"found no columns {kind.missing}; {kind.hint}")
         if table.header or FREE_TEXT in headings:
             table.source.assume(f"columns read as {','.join(headings).removesuffix(f',{FREE_TEXT}')}")
     if table.header and FREE_TEXT not in headings and len(table.header) != len(headings):
@@ -199,13 +237,12 @@ def _take_header(table: Table, head: list[Row], headings: Sequence[str], kind: K
     return head[start:]
 
 
-def _add_columns(table: Table, headings: Sequence[str], body: list[Row], kind: Kind) -> None:
+def _add_columns(table: Table, headings: Sequence[str], body: list[Row], kind: Kind, is_wanted: IsWanted) -> None:
     """Give the table its empty columns, and list those that have content and no role."""
     roles = {column: role for role, column in kind.assign(headings).items()}
     table.roles = [roles.get(column, "") for column in range(len(headings))]
     units = _take_units(table, body)
     is_named = bool(table.source.options.columns)
-    unused = []
     for column, (role, heading) in enumerate(zip(table.roles, headings)):
         if (first := headings.index(heading)) != column and first in roles:
             raise table.error(f"found a second column {quote(heading)}; give each column its own heading")
@@ -215,14 +252,18 @@ def _add_columns(table: Table, headings: Sequence[str], body: list[Row], kind: K
         label = table.header[column] if column < len(table.header) and not has_type else heading
         if units.get(column) and not role.isdecimal():  # a log's attribute keeps its name
             label = f"{label} ({units[column]})"
+        unit = unit_in(heading) or unit_in(label)
+        if not role and label in ("", SKIPPED, FREE_TEXT):
+            label = f"no. {column + 1}"
+        empty = Column(table.path, label, unit, Cells(), table.lines, table.container.types.get(column, ()))
         if role:
-            unit = unit_in(heading) or unit_in(label)
-            types = table.container.types.get(column, ())
-            table.columns[role] = Column(table.path, label, unit, Cells(), table.lines, types)
-        elif not (is_named and heading == SKIPPED) and any(any(cells[column : column + 1]) for _, cells in body):
-            unused.append(f"no. {column + 1}" if label in ("", SKIPPED, FREE_TEXT) else label)
-    if unused and not kind.has_unused_columns:
-        table.source.assume(f"unused columns {listed(unused, _MAX_UNUSED)}")
+            table.columns[role] = empty
+        elif not (is_named and heading in (SKIPPED, FREE_TEXT)):
+            first_cells = [cell.strip() for _, cells in body for cell in cells[column : column + 1]]
+            if any(first_cells):
+                table.unused[column] = label
+            if is_wanted(label, first_cells):
+                table.spare[column] = empty
 
 
 def _take_units(table: Table, body: list[Row]) -> dict[int, str]:
@@ -242,20 +283,39 @@ def _take_units(table: Table, body: list[Row]) -> dict[int, str]:
 def _fill(table: Table, rows: Rows, kind: Kind) -> None:
     """Add the rows to the table's columns."""
 
+    errors = []
+
     @cache
     def host_name(cell: str) -> str:
+        cell = cell.strip().replace("\0", "")
+        if cell in SPREADSHEET_ERRORS:
+            errors.append(cell)
         if _SAVED_INTEGER.fullmatch(cell) and float(cell).is_integer():
             return str(int(float(cell)))
         return csv_export.unescape(cell) if table.container.separator else unicodedata.normalize("NFC", cell)
 
+    columns = {table.roles.index(role): column for role, column in table.columns.items()} | table.spare
     for block in batched(rows, BLOCK):
-        table.lines.extend(map(itemgetter(0), block))
+        lines, cell_rows = zip(*block)
+        table.lines.extend(lines)
         if len(table.lines) > kind.max_rows:
             raise TraceError(table.path, None, f"found more than {kind.max_rows:,} rows; split the table")
-        for role, column in table.columns.items():
-            position = table.roles.index(role)
-            cells = [row[position].strip().replace("\0", "") for _, row in block]
-            column.cells.extend(map(host_name, cells) if role in _HOST_ROLES else cells)
+        for position, column in columns.items():
+            is_host = table.roles[position] in _HOST_ROLES
+            column.cells.extend(map(host_name if is_host else str.strip, map(itemgetter(position), cell_rows)))
+            if errors:
+                raise column.error(errors[0], "expected a host, so correct the spreadsheet's formula")
+
+
+def _join_unquoted(table: Table, cells: Sequence[str], width: int, kind: Kind) -> list[str]:
+    """Return a row with its surplus cells joined into the column `kind.unquoted`, or nothing unless they are text."""
+    if not kind.unquoted or kind.unquoted not in table.roles:
+        return []
+    first = table.roles.index(kind.unquoted)
+    after = first + 1 + len(cells) - width
+    if is_numeric(cells[after - 1].strip()):
+        return []
+    return [*cells[:first], ", ".join(cells[first:after]), *cells[after:]]
 
 
 def _checked(table: Table, rows: Rows, headings: Sequence[str], kind: Kind) -> Rows:
@@ -264,19 +324,22 @@ def _checked(table: Table, rows: Rows, headings: Sequence[str], kind: Kind) -> R
     width = len(headings) - has_free_text
     needed = [role for role in table.columns if role not in kind.optional and not role.isdecimal()]
     may_have_totals = kind.may_have_totals
-    first_heading = table.header[0] if table.header else None
+    count = len(headings)
+    special = {*table.header[:1], *_TOTALS}  # as the first cell of a row
     for row, following in pairwise(chain(rows, [None])):
         assert row is not None
         line, cells = row
-        if following and len(cells) == width and cells[0] != first_heading:
-            may_have_totals &= cells[0].lower() not in _TOTALS  # such a word is a host's name
+        if following and len(cells) == count and cells[0] not in special:
             yield row
             continue
         problem = f"found {len(cells)} column{'s' * (len(cells) > 1)}; expected {width}"
+        may_have_totals &= not (following and cells[0] in _TOTALS)  # such a word is a host's name
         if trimmed(cells) == table.header:  # as after a logger's restart
             table.source.count("repeated headers skipped")
-        elif not following and may_have_totals and cells[0].strip(" :").lower() in _TOTALS:
+        elif not following and may_have_totals and cells[0].strip(" :") in _TOTALS:
             table.source.guess("the last row is skipped as one of totals", "delete it, or rename that host")
+        elif len(cells) > width and (joined := _join_unquoted(table, cells, width, kind)):
+            yield line, joined
         elif any(cells[width:]) and not has_free_text:
             raise kind.mismatch(table.path, line, f"{problem}, so put quotes around a cell with the separator")
         elif len(cells) < width and kind.may_break_off and not following and line > table.header_line + 1:
@@ -285,4 +348,4 @@ def _checked(table: Table, rows: Rows, headings: Sequence[str], kind: Kind) -> R
         elif len(cells) <= table.roles.index(needed[-1]):
             raise kind.mismatch(table.path, line, problem)
         else:
-            yield line, [*cells, *[""] * (width - len(cells))]
+            yield line, [*cells, *[""] * (count - len(cells))]

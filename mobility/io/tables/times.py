@@ -23,6 +23,7 @@ from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.values import infer_time_unit, quote
 
 MIN_UNIX_TIME = 1e8  # s; a later time is taken for a date (this is in 1973)
+YEAR_2000 = 946_684_800  # s; no logger has written an earlier Unix time
 DAY = SECONDS["d"]
 PERIOD_ROLES = ("start", "end", "down", "up")
 HHMMSS = "%H%M%S"  # GPS's time of day
@@ -190,6 +191,8 @@ def _numbers(table: Table, column: Column, unit: str | None) -> Times:
     found = unit or infer_time_unit(np.fmax.reduce(numbers, initial=0.0))
     if found != "s":
         source.assume(f"times in {found}")
+    if not unit:
+        source.assumed_units["time_unit"] = found
     return Times(column.scaled(numbers, SECONDS[found]), unit=found, is_unix=not unit and found != "s")
 
 

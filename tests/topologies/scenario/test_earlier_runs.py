@@ -1,6 +1,7 @@
 """A run whose log or churn an earlier release read by a guess is repeated with that reading."""
 
 import json
+import math
 
 import pytest
 
@@ -10,10 +11,10 @@ from roamcast.topologies.scenario.errors import ScenarioError
 SCENARIO = "generated = true\nrun.duration = 200\nhosts.count = 2\nmobility.area = [9, 9]\n"
 
 
-def load(folder, key, content, format=1):
-    (folder / "copy.csv").write_bytes(content.encode("cp1252"))
+def load(folder, key, content, format=1, name="copy.csv"):
+    (folder / name).write_bytes(content.encode("cp1252"))
     (folder / "manifest.json").write_text(json.dumps({"roamcast": "0.4.0", "format": format}))
-    (folder / "scenario.toml").write_text(f'{SCENARIO}{key} = "copy.csv"')
+    (folder / "scenario.toml").write_text(f'{SCENARIO}{key} = "{name}"')
     return topologies.load(folder / "scenario.toml")
 
 
@@ -49,3 +50,26 @@ def test_stored_churn_keeps_its_reading_but_a_newer_run_has_its_keys(tmp_path):
     assert load(tmp_path, "churn.trace", churn).downtime() == {1: [(0, 120)]}
     with pytest.raises(ScenarioError, match="encoding = "):
         load(tmp_path, "churn.trace", churn, format=2)
+
+
+@pytest.mark.parametrize(
+    ("churn", "outage"),
+    [
+        ("node,down,up,run\n1,20,30,1\n1,25,40,2", (20, 40)),
+        ("time,node,state,duration\n20,1,down,a while\n40,1,up,", (20, 40)),
+        ("node,start,end,state\n1,20,40,stopped", (20, 40)),
+        ("node,down,up\n1,10:00:00,09:00:00\n0,10:10:00,10:11:00", (0, math.inf)),
+    ],
+)
+def test_churn_that_is_now_refused_still_repeats_in_its_run(tmp_path, churn, outage):
+    assert load(tmp_path, "churn.trace", churn, 2, "sessions.csv").downtime()[1] == [outage]
+    with pytest.raises(ScenarioError):
+        load(tmp_path, "churn.trace", churn, 2, "other.csv")
+
+
+def test_a_log_that_is_now_refused_still_repeats_in_its_run(tmp_path):
+    log = "day,time,host\n1,5,0\n2,3,0\n1,1,1"
+    rows = load(tmp_path, "workload.log", log, 2, "publications.csv").logged_publications()
+    assert [(row.time, row.event["day"]) for row in rows] == [(1, 1), (3, 2), (5, 1)]
+    with pytest.raises(ScenarioError, match='the column "day"'):
+        load(tmp_path, "workload.log", log, 2, "other.csv")

@@ -9,11 +9,12 @@ from typing import NamedTuple
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.tables import availability
-from roamcast.mobility.io.tables.availability import Availability, Period
+from roamcast.mobility.io.tables.availability import Availability
+from roamcast.mobility.io.tables.sessions import Period
 from roamcast.topologies.scenario.errors import show
-from roamcast.topologies.scenario.hosts import HostError, Naming
+from roamcast.topologies.scenario.hosts import HostError, Naming, NamingArguments
 from roamcast.topologies.scenario.inputs import clock
-from roamcast.topologies.scenario.schema.churn import Churn
+from roamcast.topologies.scenario.schema.churn import SESSIONS, Churn
 from roamcast.topologies.scenario.schema.faults import HostFault
 from roamcast.util.checksums import stamp
 
@@ -28,14 +29,14 @@ class Replay(NamedTuple):
     stored_start: float  # churn.start in a run's copy of the scenario
     warnings: Sequence[Diagnostic]
 
-    def uptime(self, host: int, duration: float) -> list[tuple[float, float]]:
-        """Return the start and end (s of the run, to the microsecond) of a host's sessions that overlap the run."""
+    def uptime(self, host: int, duration: float) -> list[Period]:
+        """Return a host's sessions that overlap the run, in s of the run and to the microsecond."""
 
         def run_time(time: float) -> float:
             return min(max(round((time - self.start) * self.time_scale, 6), 0.0), duration)
 
-        periods = ((run_time(session.start), run_time(session.end)) for session in self.sessions[host])
-        return [(start, end) for start, end in periods if start < end]
+        periods = (Period(run_time(start), run_time(end), ending) for start, end, ending in self.sessions[host])
+        return [period for period in periods if period.start < period.end]
 
     def faults(self, duration: float, crash_share: float, seed: int) -> Iterator[HostFault]:
         """Yield the stops, crashes and starts before `duration` (s), as `churn_model.draw_faults` does for one host."""
@@ -44,18 +45,20 @@ class Replay(NamedTuple):
             periods = self.uptime(host, duration)
             if not periods or periods[0][0] > 0:
                 yield HostFault(at=0.0, host=host, action="stop")
-            for start, end in periods:
+            for start, end, ending in periods:
                 if start > 0:
                     yield HostFault(at=start, host=host, action="start")
                 if end < duration:
-                    yield HostFault(at=end, host=host, action="crash" if rng.random() < crash_share else "stop")
+                    crashes = rng.random() < crash_share
+                    yield HostFault(at=end, host=host, action=ending or ("crash" if crashes else "stop"))
 
 
-def read(churn: Churn, naming: Naming, hosts: Sequence[int], axis: clock.Axis) -> Replay:
+def read(churn: Churn, naming: Naming, hosts: Sequence[int], axis: clock.Axis, is_generated: bool) -> Replay:
     """Read churn.trace for those `hosts` that it covers. Raises TraceError or InputError."""
     assert churn.trace is not None
     path = Path(churn.trace)
-    trace = _read_cached(path, churn.for_table(), stamp(path))
+    names = naming.arguments if churn.assign == "name" else None
+    trace = _read_cached(path, churn.for_table(), names, is_generated and path.name == SESSIONS, stamp(path))
     extent = clock.Extent(trace.first, trace.last, trace.is_dated, trace.is_clock)
     start, guesses = clock.place(extent, axis, "churn.start", churn.start or None)
     if churn.assign == "order":
@@ -78,5 +81,7 @@ def _host(path: Path, line: int, name: str, naming: Naming) -> int:
 
 
 @lru_cache(maxsize=4)
-def _read_cached(path: Path, options: Options, file_stamp: object) -> Availability:
-    return availability.read(path, options)
+def _read_cached(
+    path: Path, options: Options, names: NamingArguments | None, is_run_copy: bool, file_stamp: object
+) -> Availability:
+    return availability.read(path, options, Naming(*names).find if names else None, is_run_copy)

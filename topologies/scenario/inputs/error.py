@@ -26,4 +26,4 @@ class InputError(Exception):
 
 def options_hint(problem: str, options_key: str) -> str:
     """Return a remark on the scenario's table for a reader's option that a message names, or nothing."""
-    return f" (in [{options_key}])" if any(f"{option} = " in problem for option in TABLE_OPTIONS) else ""
+    return f" (in [{options_key}])" if any(f"{option} = " in problem for option in (*TABLE_OPTIONS, "max_gap")) else ""

@@ -25,7 +25,8 @@ def _read_cached(file: str, options: LinksOptions, file_stamp: object) -> Moveme
     detected = None
     with suppress(TraceError):
         detected = mobility.format_of(file)
-    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links", **options.for_table().given())
+    keys = options.model_dump(exclude={"start"})
+    movement = mobility.read(file, detected if detected in _OTHER_FORMATS else "links", **keys)
     if movement.link_table is None:
         raise TraceError(file, None, "found no link quality; give this file as mobility.trace")
     return movement
@@ -62,7 +63,11 @@ def of_file(file: str, naming: Naming, options: LinksOptions | None = None) -> L
             ids[host] = naming.existing(name)
         except HostError as error:
             raise TraceError(file, table.lines[name], f"found {error}") from None
-    return LinkTable(table.renumbered(ids).rows)
+    own = table.renumbered(ids)
+    if len(own.rows) < len(table.rows):
+        found = "found two rows for one link and time, with a host's name in one and its id in the other"
+        raise TraceError(file, None, f"{found}; write each host in one way")
+    return LinkTable(own.rows)
 
 
 def of_list(links: tuple[RadioLink, ...]) -> LinkTable:

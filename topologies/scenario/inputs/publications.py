@@ -6,7 +6,7 @@
 
 An empty cell is a missing attribute. A column's type (number, boolean or text) is inferred from its cells, or declared
 as `NAME:number`, `NAME:truth` or `NAME:text`. An undeclared column that mixes numbers and text is refused, because a
-numeric filter never matches text. The strings of a Parquet file or a JSON list are text, and so is a column with "007".
+numeric filter never matches text. The strings of a Parquet file or a JSON list are text, and so are codes such as 007.
 
 JSON rows with an object `event` have the keys of `_JsonRow` instead. `fleet collect` writes these.
 The ONE's message files are recognized by their content.
@@ -18,7 +18,7 @@ import os
 import re
 from array import array
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -29,13 +29,14 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.io.base import Head, Source
 from roamcast.mobility.io.jsonfile import read_json
 from roamcast.mobility.io.tables import delimited, headings
+from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.column import MISSING, Cells, Column, is_numeric
 from roamcast.mobility.io.tables.containers import Container, check_length, container_of
-from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, read_table
-from roamcast.mobility.io.tables.times import Times, read_moments, takes_dates
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table
+from roamcast.mobility.io.tables.times import MIN_UNIX_TIME, Times, read_moments, takes_dates
 from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.scenario.errors import show
-from roamcast.topologies.scenario.hosts import Naming
+from roamcast.topologies.scenario.hosts import Naming, NamingArguments
 from roamcast.topologies.scenario.inputs import clock, ns2_traffic, one_messages
 from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.topologies.scenario.schema.base import NotNegative, Section
@@ -47,6 +48,9 @@ TYPES = ("text", "number", "truth")
 _TRUTH = {"true": True, "false": False}
 _MAX_DIGITS = 400  # longer numbers are infinite, and int() refuses some
 _INDEX = re.compile(r"Unnamed: \d+|__index_level_\d+__")  # the headings that pandas gives its index
+_CODE = re.compile(r"\+\d{7,}|\d+E\d+|\d\d+e\d+")  # a telephone number, or an exponent as no program writes it
+_CODE_HEADINGS = {"version", "firmware", "release", "revision", "code", "phone"}
+_NEEDLESS_SIGN_OR_ZERO = re.compile(r"^\+|\.\d+0$")
 _EXAMPLE = "time,host,kind,value"
 
 type Value = str | int | float | bool
@@ -91,15 +95,17 @@ def read(
     naming: Naming,
     options: LogOptions | None = None,
     axis: clock.Axis = clock.Axis(),
-    filter_words: frozenset[str] = frozenset(),
+    filters: str = "",
+    is_generated: bool = False,
 ) -> Log:
     """Read a log. Raises InputError.
 
-    filter_words: the words in the scenario's filters. An attribute takes their letter case.
+    filters: the text of the scenario's filters. An attribute takes their letter case.
+    is_generated: whether the scenario is a run's copy.
     """
-    hosts = None if naming.names is None else tuple(naming.names), naming.count, naming.numbers
+    is_run_copy = is_generated and path.stem == "publications"
     try:
-        return _read(path, hosts, options or LogOptions(), axis, filter_words, stamp(path))
+        return _read(path, naming.arguments, options or LogOptions(), axis, filters, is_run_copy, stamp(path))
     except TraceError as error:
         raise InputError.of_file(error, "workload.log_options") from None
 
@@ -116,10 +122,11 @@ def format_of(path: Path) -> str:
 @lru_cache(maxsize=4)
 def _read(
     path: Path,
-    hosts: tuple[tuple[str, ...] | None, int, str | None],
+    hosts: NamingArguments,
     options: LogOptions,
     axis: clock.Axis,
-    filter_words: frozenset[str],
+    filters: str,
+    is_run_copy: bool,
     file_stamp: object,
 ) -> Log:
     naming = Naming(*hosts)
@@ -130,12 +137,14 @@ def _read(
     if format == "events":
         rows = _read_messages(path, naming)
         extent = clock.Extent(0.0, 0.0, is_dated=False, is_clock=False)
-        start = stored_start = clock.place(extent, clock.Axis(), "", options.start).start
+        given = _start_of_messages(rows, axis) if options.start is None else options.start
+        start = stored_start = clock.place(extent, clock.Axis(), "", given).start
     else:
         if format == "jsonl":
             times, rows = _read_json_lines(source, naming)
         else:
-            times, rows = _read_table(source, naming, filter_words)
+            read_rows = partial(_read_table, naming=naming, filters=filters)
+            source, times, rows = source.read_stored(read_rows) if is_run_copy else read_rows(source)
         first, last = (float(times.seconds.min()), float(times.seconds.max())) if rows else (0.0, 0.0)
         extent = clock.Extent(first, last, times.is_dated, times.is_clock)
         start, guesses = clock.place(extent, axis, "workload.log_options.start", options.start)
@@ -146,6 +155,12 @@ def _read(
         source.count("rows before the run skipped", len(rows) - len(shifted))
         rows = shifted
     return Log(tuple(sorted(rows, key=lambda row: row.time)), start, source.phrases(), source.warnings, stored_start)
+
+
+def _start_of_messages(rows: Sequence[Publication], axis: clock.Axis) -> float:
+    """Return the time (s) of The ONE's messages at which the run begins. They share the clock of its contacts."""
+    lack_dates = axis.zero >= MIN_UNIX_TIME and all(row.time < MIN_UNIX_TIME for row in rows)
+    return axis.start - axis.zero if lack_dates else axis.start
 
 
 def _read_messages(path: Path, naming: Naming) -> list[Publication]:
@@ -206,12 +221,12 @@ KIND = Kind(
 )
 
 
-def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) -> tuple[Times, list[Publication]]:
-    table = read_table(source.path, source, KIND)
+def _read_table(source: Source, naming: Naming, filters: str) -> tuple[Source, Times, list[Publication]]:
+    table = read_accounted(source.path, source, KIND, naming.find)
     columns = table.columns
     if "date" in columns and not takes_dates(columns["time"], columns["date"], source.options.time_format):
         columns["date attribute"] = columns.pop("date")
-    attributes = _read_attributes(table, filter_words)
+    attributes = _read_attributes(table, filters)
     ids: dict[str, int] = {}
     for line, name in zip(table.lines, columns["host"].cells):
         if name not in ids:
@@ -224,7 +239,7 @@ def _read_table(source: Source, naming: Naming, filter_words: frozenset[str]) ->
         if not event:
             raise InputError(f"no attribute in line {line}", "an event needs at least one")
         publications.append(Publication(time, host, event))
-    return times, publications
+    return source, times, publications
 
 
 def _read_times(table: Table, hosts: Sequence[int]) -> Times:
@@ -234,12 +249,13 @@ def _read_times(table: Table, hosts: Sequence[int]) -> Times:
     return times
 
 
-def _read_attributes(table: Table, filter_words: frozenset[str]) -> dict[str, Sequence[Value | None]]:
+def _read_attributes(table: Table, filters: str) -> dict[str, Sequence[Value | None]]:
     """Return the values of each attribute in all rows, with None where a cell is empty."""
     columns = [column for role, column in table.columns.items() if role not in ("time", "date", "host")]
     if not columns:
         raise InputError("no attribute column", f"expected a header such as {_EXAMPLE}")
     declared = [_parse_heading(column.heading) for column in columns]
+    filter_words = set(re.findall(r"\w+", re.sub(r'"[^"]*"', " ", filters)))
     unmatched_words = sorted(filter_words - {name for name, _ in declared})
     spellings = {word.casefold(): word for word in unmatched_words}
     attributes = {}
@@ -249,7 +265,7 @@ def _read_attributes(table: Table, filter_words: frozenset[str]) -> dict[str, Se
             name = spellings.pop(name.casefold(), name)
         if name in attributes:
             raise InputError(f"the column {show(name)} twice", "give each column once")
-        kind = kind or _infer_type(name, column)
+        kind = kind or _infer_type(name, column, filters)
         attributes[name] = _parse_column(table, column, name, kind)
         descriptions.append(f"{show(name)} ({kind})")
     table.source.assume(f"attributes {', '.join(descriptions)}")
@@ -273,8 +289,19 @@ def has_leading_zeros(column: Column) -> bool:
     return is_whole and any(len(shape) > 1 and shape[0] == "0" for shape in column.shapes)
 
 
-def _infer_type(name: str, column: Column) -> str:
-    if not column.shapes or column.types == {str} or has_leading_zeros(column):
+def _has_codes(name: str, column: Column, filters: str) -> bool:
+    """Return whether cells only look like numbers, which would change them. A filter that compares them decides."""
+    if column.types or re.search(rf"\b{re.escape(name)}\s*[<>=!]+\s*[-+.\d]", filters):
+        return False
+    if any(map(_CODE.fullmatch, column.shapes)):
+        return True
+    is_compared_as_text = re.search(rf'\b{re.escape(name)}\s*[=!]+\s*"', filters)
+    is_label = is_compared_as_text or headings.words_in(name) & _CODE_HEADINGS
+    return bool(is_label) and any(map(_NEEDLESS_SIGN_OR_ZERO.search, column.shapes))
+
+
+def _infer_type(name: str, column: Column, filters: str) -> str:
+    if not column.shapes or column.types == {str} or has_leading_zeros(column) or _has_codes(name, column, filters):
         return "text"
     if str in column.types:
         raise InputError(

@@ -34,15 +34,17 @@ def _check_completeness(scenario: Scenario) -> Iterator[Diagnostic]:
 
 
 def _check_messages(scenario: Scenario) -> Iterator[Diagnostic]:
-    """The ONE's messages may exceed the largest event, and their times refer to the unshifted trace."""
+    """The ONE's messages may exceed the largest event, and a start of their own may part them from the trace."""
     rows = [row for row in scenario.logged_publications() if row.destination is not None]
     if oversized := sum(row.payload > MAX_PAYLOAD for row in rows):
         message = f"the payload of {oversized:,} of {len(rows):,} messages is cut to the limit of {MAX_PAYLOAD:,} bytes"
         yield Diagnostic("oversized-event", "workload.log", message, "scale sizes, buffers and rates down together")
-    if rows and (trace := scenario.trace()) and (shift := trace.time_offset + getattr(scenario.mobility, "start")):
-        message = f"the run begins at {shift:g} s of the trace, but at 0 s of the messages"
-        hint = 'set mobility.time_zero = "file" without mobility.start, or shift the messages'
-        yield Diagnostic("shifted-trace", "workload.log", message, hint)
+    options = scenario.workload.log_options
+    if rows and options and options.start is not None and scenario.trace() and not scenario.generated:
+        own, start = scenario.publication_log().start, scenario.trace_axis.start
+        if own != start:
+            message = f"the run begins at {start:g} s of the trace, but at {own:g} s of the messages"
+            yield Diagnostic("shifted-trace", "workload.log", message, "leave out workload.log_options.start")
 
 
 def _check_traffic_file(scenario: Scenario) -> Iterator[Diagnostic]:

@@ -40,7 +40,9 @@ class _ChurnKeys(Section):
     assign: Literal["name", "order"] = Field(
         "name", description="match the trace's hosts to the scenario's by name or id, or in order of appearance"
     )
-    crash_share: Share = Field(1.0, description="the probability that a host crashes instead of stopping cleanly")
+    crash_share: Share = Field(
+        1.0, description="the probability that a host crashes instead of stopping cleanly, unless the trace says which"
+    )
     hosts: Hosts | None = Field(
         None, description="the affected hosts, by id or name; by default all that are not the `host` of a fault"
     )

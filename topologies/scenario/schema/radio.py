@@ -51,6 +51,8 @@ class LinksOptions(TableOptions):
         description="s: the time in the table at which the run begins; "
         "with dates, a date, a time of day or the time since the first; by default the movement's",
     )
+    max_gap: float | None = Field(None, gt=0, description="s: a link ends after this time without a row")
+    gaps: Literal["stay"] | None = Field(None, description="a link keeps its quality although a log stops listing it")
 
 
 class AnyRadio(Section):

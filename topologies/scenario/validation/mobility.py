@@ -132,14 +132,14 @@ def check_contact_trace(
 def _check_duration(
     scenario: Scenario, trace: mobility.Movement, table: Trace, key: str = "mobility"
 ) -> Iterator[Finding]:
-    """Check that the trace lasts as long as the run, unless its hosts stay."""
+    """Check that the trace lasts as long as the run, unless it says how its hosts go on."""
     start = table.start
     needed = scenario.run.duration
     moves = any(len(trajectory.times) > 1 for trajectory in trace.trajectories)
     if trace.link_table is not None and not any(np.ptp(path.points, axis=0).any() for path in trace.trajectories):
         return  # the last row of each link holds from then on
     remaining = max(trace.duration, trace.end + trace.end_margin) - start
-    if trace.open_ended and remaining > 0:
+    if trace.final_velocities or (trace.open_ended and remaining > 0):
         return
     if (moves or trace.duration > 0) and remaining < needed - 1e-6:
         if remaining <= 0:

@@ -31,3 +31,8 @@ def test_a_contact_in_one_direction_is_a_warning(tmp_path):
 )
 def test_a_malformed_contact_is_refused(tmp_path, line, problem):
     assert f":1: found {problem}" in refusal(tmp_path, f"a contact {line}")
+
+
+def test_the_reference_may_be_relative_and_a_node_may_have_an_allocator(tmp_path):
+    contact = plan(("+0 +60", "977000.1", "977000.2"))
+    assert [row[2:] for row in named_contacts(read(tmp_path, f"{contact}@ +900\n{contact}"))] == [(0, 60), (900, 960)]

@@ -1,5 +1,6 @@
 """ns-3's logs of course changes."""
 
+from roamcast import topologies
 from tests.support.inputs.traces import (
     read,
     refusal,
@@ -33,3 +34,12 @@ def test_decreasing_times_are_refused(tmp_path):
 def test_a_node_keeps_its_last_course_until_the_last_line_of_any_node(tmp_path):
     lines = ["now=+0ns node=0 pos=1:2:0 vel=3:-1:0", "now=+4e+09ns node=1 pos=9:9:0 vel=0:0:0"]
     assert read(tmp_path, "\n".join(lines)).positions(2).tolist() == [[7, 0], [9, 9]]
+
+
+def test_a_run_may_outlast_the_last_turn(tmp_path):
+    lines = ["now=+0ns node=0 pos=0:0:0 vel=0:0:0", "now=+0ns node=1 pos=20:0:0 vel=5:0:0"]
+    (tmp_path / "a.mob").write_text("\n".join([*lines, "now=+8e+09ns node=1 pos=60:0:0 vel=0:4:0"]))
+    (tmp_path / "x.toml").write_text('run.duration = 20\nmobility.trace = "a.mob"')
+    assert topologies.load(tmp_path / "x.toml").movement().positions(20).tolist() == [[0, 0], [60, 48]]
+    later = topologies.load(tmp_path / "x.toml", {"mobility.start": 4}).movement()
+    assert later.positions(20).tolist() == [[0, 0], [60, 64]]

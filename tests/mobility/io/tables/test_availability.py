@@ -42,6 +42,18 @@ def read(tmp_path):
         "node,down,duration\nann,60,30",
         "node,start,end,status\nann,60,90,Recovered",
         "node,down,up\nann,60,90\nbob,70",
+        "node,down,up\nann,60,90\nbob,,",
+        "time,node,state,duration\n60,ann,down,30",
+        "time,node,state,until\n60,ann,down,90",
+        "time,node,state,duration\n60,ann,down,\n90,ann,up,30",
+        "time,node,state,duration\n60,ann,down,30\n90,ann,up,500",
+        "time,node,state,duration\n60,ann,down,\n90,ann,up,",
+        "time,node,event,duration\n60,ann,reboot,30",
+        "node,since,state\nann,90,up\nann,60,down",
+        "time,node,reachable\n30,ann,yes\n45,ann,yes\n60,ann,no\n75,ann,no\n90,ann,yes\n105,ann,yes",
+        "time,ann,bob,note\n30,1,1,\n45,1,1,\n60,0,1,smoke\n75,0,,\n90,1,1,\n105,1,1,",
+        "Node,Down time,Up time\nann,2024-03-01 08:01:00,2024-03-01 08:01:30",
+        "Node,Down time,Up time\nann,60,90\nbob,5,9\nbob,20,30",
         json.dumps(
             [
                 {"node_id": "ann", "event_time": time, "event_type": f"fault_{edge}", "fault_type": {"Class": "fan"}}
@@ -70,7 +82,8 @@ def test_a_host_is_down_before_its_first_session_and_its_last_may_be_open(read, 
 @pytest.mark.parametrize(
     "text, uptime, downtime",
     [
-        ("host,start,end,cause\nann,60,90,power cut", "node,up,down,-", "node,down,up,-"),
+        ("host,start,end,cause\nann,60,90,power cut", "node,up,down,cause", "node,down,up,cause"),
+        ("host,start,end,status\nann,60,90,Stopped", "node,up,down,cause", "node,down,up,cause"),
         ("from,duration,host\n60,30,ann\n0,5,bob", "up,duration,node", "down,duration,node"),
     ],
 )
@@ -108,8 +121,7 @@ def test_a_restart_needs_room_for_its_outage_of_a_second(read, second_boot, sess
         ("time,host,event\n0,ann,boot\n70,ann,boot", ["boots without a shutdown are outages of 1 s"]),
         ("time,host,event\n0,ann,boot\n60,ann,shutdown\n70,ann,boot", []),
         ("host,start,end\nann,0,60", ["periods are read as uptime"]),
-        ("host,start,end,status\nann,0,60,Stopped", ['periods with the state "Stopped" are read as downtime']),
-        ("host,down,up\nann,23:50:00,00:10:00", ["periods that end before they start are taken to pass midnight"]),
+        ("host,down,up\nann,23:50:00,00:10:00", []),
         ("host,start,end,state\nann,0,60,up", []),
     ],
 )
@@ -169,6 +181,10 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
         ("host,down,up\nann,,", ':2: found ""'),
         ("host,down,up\nann,1,2\n,3,4", ":3: .* expected a host"),
         ("", "found no row"),
+        ("node,down,up\nann,10:00:00,09:00:00\nben,07:00:00,08:00:00", ":2: .* give both ends a date"),
+        ("node,start,end,state\nann,0,60,up\nann,50,70,down", ":3: .* contradicts another .line 2."),
+        ("Node,Down time,Up time\nann,40,70", ':1: .* lengths of time; .* columns = "node,down,up"'),
+        ("time,ann,bob\n0,1,22.5", ":1: found no columns for a host"),
     ],
 )
 def test_a_malformed_table_is_refused_with_its_line(read, text, message):
@@ -186,6 +202,43 @@ def test_a_trace_knows_its_span_and_the_first_line_of_each_host(tmp_path):
     assert [warning.message for warning in trace.warnings] == ["'ann' and 'Ann' count as two hosts"]
 
 
-@pytest.mark.parametrize("text", ["end,start,node,state\n20,10,7,up\n30,20,7,down", "time,node,up\n10,7,1\n20,7,0"])
+@pytest.mark.parametrize("text", ["end,start,node,state\n20,10,7,up\n,20,7,down", "time,node,up\n10,7,1\n20,7,0"])
 def test_a_session_may_be_given_with_its_end_first_or_by_a_flag(read, text):
     assert read(text) == {"7": [(10, 20)]}
+
+
+@pytest.mark.parametrize(
+    "rows, sessions",
+    [
+        ("40,up 40,down", [(-inf, inf)]),
+        ("10,up 40,up 40,down 50,down", [(10, 50)]),
+        ("10,down 40,up 40,down 50,up", [(-inf, 10), (50, inf)]),
+        ("30,up 60,up 90,up 120,up", [(-inf, inf)]),
+        ("10,up 20,up 30,up 40,up 80,up 90,up", [(-inf, 50), (80, inf)]),
+        ("30,reboot", [(-inf, 29), (30, inf)]),
+    ],
+    ids=["restart", "restart while up", "brief start", "polls", "heartbeats", "reboot"],
+)
+@pytest.mark.parametrize("step", [1, -1])
+def test_the_order_of_changes_does_not_matter(read, rows, sessions, step):
+    assert read("\n".join(["node,time,state", *(f"ann,{row}" for row in rows.split()[::step])])) == {"ann": sessions}
+
+
+def test_a_host_that_is_first_polled_late_joins_then(read):
+    polls = [f"{time},ann,up" for time in range(0, 60, 10)] + [f"{time},bob,up" for time in range(30, 60, 10)]
+    assert read("\n".join(["time,node,state", *polls])) == {"ann": [(-inf, inf)], "bob": [(30, inf)]}
+
+
+@pytest.mark.parametrize(
+    "rows, sessions",
+    [
+        ("0,120,up 40,70,down", [(0, 40), (70, 120)]),
+        ("0,120,down 40,70,up", [(-inf, 0), (40, 70), (120, inf)]),
+        ("0,40,up 40,70,down", [(0, 40), (70, inf)]),
+        ("0,40,up 0,40,up", [(0, 40)]),
+    ],
+)
+@pytest.mark.parametrize("step", [1, -1])
+def test_no_period_cancels_another(read, rows, sessions, step):
+    lines = ["node,start,end,state", *(f"ann,{row}" for row in rows.split()[::step])]
+    assert read("\n".join(lines)) == {"ann": sessions}

@@ -1,13 +1,14 @@
 """Link tables as CSV and k7."""
 
 import math
+import re
 
 import pytest
 
 from roamcast import mobility
 from roamcast.mobility.io.tables import links
 from tests.support.inputs.tables import write_workbook
-from tests.support.inputs.traces import read, refusal
+from tests.support.inputs.traces import codes, read, refusal
 
 K7 = """{"location": "roof", "start_date": "2020-03-01 10:00:00", "node_count": 3, "channels": [11, 12]}
 datetime,src,dst,channel,mean_rssi,pdr,tx_count
@@ -147,19 +148,22 @@ def test_a_ratio_of_zero_ends_a_link_in_a_log_of_signals(tmp_path):
     assert movement.link_table.summary().startswith("1 directed link with path loss 90 dB in")
 
 
-@pytest.mark.parametrize(
-    "last_rows, options, is_warned",
-    [
-        ("2,b,a,1", {}, True),
-        ("2,b,a,1", {"max_gap": 30}, False),
-        ("2,b,a,1\n3,b,a,0", {}, False),
-        ("2,b,a,.8", {}, False),
-    ],
-)
-def test_a_log_that_stops_listing_a_link_gets_a_warning(tmp_path, last_rows, options, is_warned):
-    text = f"time,src,dst,pdr\n0,a,b,1\n20,a,b,.9\n0,b,a,.9\n1,b,a,1\n{last_rows}"
-    codes = [warning.code for warning in read(tmp_path, text, **options).warnings]
-    assert codes == ["silent-links"] * is_warned
+def polled(times, other=range(0, 100, 10)):
+    """Return a log without a repeated ratio that lists b to a at `times`, and a to b at the `other` ones."""
+    lines = [f"{time},{link},0.{900 + time}" for link, own in (("b,a", times), ("a,b", other)) for time in own]
+    return "\n".join(["time,src,dst,pdr", *lines])
+
+
+def test_a_link_that_a_log_of_polls_omits_is_gone_meanwhile(tmp_path):
+    log = polled([0, 10, 20, 50, 60])
+    movement = read(tmp_path, log)
+    assert [time for time, _, _, ratio in rows(movement) if not ratio] == [30, 70]
+    assert movement.assumptions == ("links ended after 10 s without a row (2)",)
+    assert all(ratio for *_, ratio in rows(read(tmp_path, log, gaps="stay")))
+
+
+def test_regular_changes_at_different_times_are_no_polls(tmp_path):
+    assert all(ratio for *_, ratio in rows(read(tmp_path, polled(range(0, 25, 5), range(70, 95, 5)))))
 
 
 def periodic_log(times, end):
@@ -169,7 +173,7 @@ def periodic_log(times, end):
 
 
 @pytest.mark.parametrize(
-    "times, end, is_warned",
+    "times, end, is_silent",
     [
         ((10, 11, 13), 23, False),
         ((10, 11, 13), 24, True),
@@ -178,13 +182,47 @@ def periodic_log(times, end):
         ((10, 10, 10), 99, False),
     ],
 )
-def test_a_link_is_silent_after_more_than_five_times_its_longest_pause(tmp_path, times, end, is_warned):
-    assert bool(read(tmp_path, periodic_log(times, end)).warnings) == is_warned
+def test_an_irregular_log_is_refused_after_five_times_a_links_longest_pause(tmp_path, times, end, is_silent):
+    log = periodic_log(times, end)
+    if is_silent:
+        assert re.search(r':4: .* "b" to "a" stop early; use max_gap = .* or gaps = "stay"', refusal(tmp_path, log))
+    assert rows(read(tmp_path, log, gaps="stay" if is_silent else None))[-1] == (end, "a", "b", 1)
 
 
-def test_the_warning_names_a_silent_link_and_its_last_line(tmp_path):
-    [warning] = read(tmp_path, periodic_log((1, 2, 3), 99)).warnings
-    assert warning.message == "links whose rows stop early keep their last quality (1, such as b to a after line 4)"
+def test_a_written_table_is_a_list_of_changes(tmp_path):
+    log = periodic_log((1, 2, 3), 99).replace("src,dst,pdr", "sender,receiver,delivery_ratio")
+    movement = read(tmp_path, log)
+    assert ([ratio for *_, ratio in rows(movement)], codes(movement)) == ([1] * 5, ["silent-links"])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "src,dst,start,end,pdr\na,b,0,40,1\na,b,70,,1",
+        "src,dst,time,duration,pdr\na,b,70,,1\na,b,0,40,1",
+        "src,dst,start,end,pdr\na,b,40,70,0\na,b,0,,1",
+        "src,dst,time,pdr,status\na,b,0,1,up\na,b,40,1,down\na,b,70,1,up",
+    ],
+)
+def test_a_link_ends_with_its_period_or_by_its_state(tmp_path, text):
+    assert rows(read(tmp_path, text)) == [(0, "a", "b", 1), (40, "a", "b", 0), (70, "a", "b", 1)]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("a,b,0,50,1\na,b,40,70,0.5", ":3: found a period of .* that contradicts another .line 2."),
+        ("a,b,40,70,0\nb,a,0,99,1", ":2: found an outage of .* but not its quality afterwards"),
+        ("a,b,40,30,1", ":2: .* the period ends before it starts"),
+    ],
+)
+def test_periods_without_one_meaning_are_refused(tmp_path, text, message):
+    assert re.search(message, refusal(tmp_path, f"src,dst,start,end,pdr\n{text}"))
+
+
+def test_no_row_replaces_another_of_the_same_time(tmp_path):
+    assert ":3: found a second quality" in refusal(tmp_path, "time,src,dst,pdr\n5,a,b,0.1\n5,a,b,0.2")
+    assert rows(read(tmp_path, "src,dst,rssi\na,b,-70\na,b,-78"), "path_loss") == [(0, "a", "b", 90)]
 
 
 def test_a_k7_survey_has_no_silent_links(tmp_path):
@@ -213,11 +251,11 @@ def test_malformed_rows_are_refused(tmp_path, text, message):
 
 
 def test_a_column_named_start_has_the_times_and_other_columns_are_listed(tmp_path):
-    movement = read(tmp_path, "start,src,dst,pdr,note\n0,a,b,0.9,x\n50,a,b,0.1,\n50,a,b,0.2,")
+    movement = read(tmp_path, "start,src,dst,pdr,note\n0,a,b,0.9,x\n50,a,b,0.2,\n50,a,b,0.2,")
     assert rows(movement) == [(0, "a", "b", 0.9), (50, "a", "b", 0.2)]
     assert movement.assumptions == (
         'unused columns "note"',
-        "rows replaced by a later one for the same link and time (1)",
+        "rows of one link and time averaged (1)",
     )
 
 

@@ -16,6 +16,7 @@ from roamcast.mobility.io.tables.column import BLOCK
 from roamcast.mobility.io.tables.table import read_table
 from roamcast.mobility.io.tables.times import read_moments
 from tests.support.examples import examples
+from tests.support.inputs.tables import write_workbook
 from tests.support.inputs.traces import codes, read, refusal, times_by_host
 
 START = datetime(2026, 5, 13, 23, 59)
@@ -141,6 +142,14 @@ def test_a_code_page_is_never_guessed(tmp_path, encoding, name):
     assert "expected an encoding such as" in refusal(tmp_path, data, encoding="rot13")
 
 
+@pytest.mark.parametrize("error", ["#N/A", "#REF!"])
+def test_a_spreadsheets_error_is_no_host(tmp_path, error):
+    write_workbook(tmp_path / "x", [["node", "time", "x", "y"], ["ann", 0, 1, 2], [error, 0, 3, 4]])
+    assert f':3: found "{error}" in the column "node"; expected a host' in refusal(
+        tmp_path, (tmp_path / "x").read_bytes()
+    )
+
+
 def test_a_spreadsheets_error_is_no_comment(tmp_path):
     assert ':3: found "#DIV/0!"' in refusal(tmp_path, "time,x,y\n0,0,0\n#DIV/0!,1,1\n9,2,2")
 
@@ -177,8 +186,8 @@ def test_the_summary_lists_what_was_skipped(tmp_path):
     text = 'A walk\n\n,t,x,y,note\n0,0,0,0,\n,t,x,y,note\n1,9,1,1,"two\nlines"\n'
     assert read(tmp_path, text).assumptions == (
         "lines above the header skipped (1)",
-        'unused columns "no. 1", "note"',
         "repeated headers skipped (1)",
+        'unused columns "no. 1", "note"',
     )
 
 

@@ -92,3 +92,17 @@ def test_the_crash_share_the_unit_and_the_hosts_apply_to_a_trace(load):
 def test_a_trace_without_a_session_of_the_chosen_hosts_is_refused(load):
     with pytest.raises(ScenarioError, match=r"no session of a host under \[churn\]"):
         load("1,0,50", hosts=[2])
+
+
+@pytest.mark.parametrize("crash_share", [0, 1])
+@pytest.mark.parametrize(
+    ("header", "rows"),
+    [
+        ("time,host,event", "10,1,shutdown 20,1,boot 30,1,crash 40,1,boot 50,1,down"),
+        ("host,down,up,reason", "1,10,20,Shutdown 1,30,40,crash 1,50,,unknown"),
+        ("host,up,down,ended by", "1,0,10,stop 1,20,30,crash 1,40,50,"),
+    ],
+)
+def test_the_trace_says_which_departures_are_clean(load, header, rows, crash_share):
+    actions = [fault.action for fault in load(rows, header, crash_share=crash_share).all_faults()]
+    assert actions == ["stop", "start", "crash", "start", "crash" if crash_share else "stop"]

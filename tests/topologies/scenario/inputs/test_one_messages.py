@@ -2,6 +2,8 @@
 
 import pytest
 
+from roamcast import topologies
+from roamcast.emulation import runner
 from roamcast.topologies.scenario.errors import ScenarioError
 from tests.support.inputs.scenarios import chain, codes
 
@@ -31,10 +33,17 @@ def test_an_invalid_line_is_refused(tmp_path, line, message):
         load(tmp_path, f"20 C M1 0 2 10\n{line}\n")
 
 
-def test_a_shifted_trace_is_reported(tmp_path):
-    (tmp_path / "a.conn").write_text("0 CONN 0 1 up\n99 CONN 0 1 down\n")
-    mobility = {"trace": str(tmp_path / "a.conn"), "start": 10}
-    assert "shifted-trace" in codes(load(tmp_path, "20 C M1 0 1 10\n", {"mobility": mobility}))
+@pytest.mark.parametrize(
+    ("first", "start", "message"), [(0, 10, 30), (5000, 0, 5020), (5000, 10, 5030), (1_777_629_600, 10, 30)]
+)
+def test_the_messages_move_with_the_contacts_also_in_a_repeated_run(tmp_path, first, start, message):
+    (tmp_path / "a.conn").write_text(f"{first} CONN 0 1 up\n{first + 99} CONN 0 1 down\n")
+    keys = {"mobility": {"trace": str(tmp_path / "a.conn"), "start": start}}
+    scenario = load(tmp_path, f"{message} C M1 0 1 10\n", keys)
+    again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
+    assert [row.time for each in (scenario, again) for row in each.logged_publications()] == [20, 20]
+    assert "shifted-trace" not in codes(scenario)
+    assert "shifted-trace" in codes(load(tmp_path, "20 C M1 0 1 10\n", keys | {"workload.log_options.start": 1}))
 
 
 def test_a_message_has_its_destination_counts_from_the_start_and_may_be_too_large(tmp_path):

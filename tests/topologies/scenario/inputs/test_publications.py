@@ -271,3 +271,26 @@ def test_json_lines_are_known_by_their_content_and_limited(tmp_path, monkeypatch
 def test_a_json_list_may_have_the_rows_of_json_lines(tmp_path):
     rows = [{"time": time, "host": 0, "event": {"a": time}} for time in (1, 2)]
     assert stored(tmp_path / "log.json", rows) == [{"a": 1}, {"a": 2}]
+
+
+@pytest.mark.parametrize(
+    ("name", "cells", "filter", "values"),
+    [
+        ("a", ("+4917612345", "+4917654321"), "a exists", ["+4917612345", "+4917654321"]),
+        ("a", ("12E3", "45E2"), "a exists", ["12E3", "45E2"]),
+        ("a", ("12E3", "45E2"), "a > 5000", [12000, 4500]),
+        ("version", ("1.10", "1.1"), "version exists", ["1.10", "1.1"]),
+        ("a", ("1.10", "1.1"), 'a = "1.10"', ["1.10", "1.1"]),
+        ("a", ("21.50", "21.5"), "a exists", [21.5, 21.5]),
+        ("a", ("+5", "1.2E+03"), "a exists", [5, 1200]),
+    ],
+)
+def test_codes_stay_text_unless_a_filter_compares_them_with_numbers(tmp_path, name, cells, filter, values):
+    text = f"time,host,{name}\n1,a,{cells[0]}\n2,b,{cells[1]}"
+    scenario = logged(tmp_path, text, f"subscribe = [{{ filter = '{filter}' }}]")
+    assert [row.event[name] for row in scenario.logged_publications()] == values
+
+
+def test_a_row_number_is_an_attribute_and_a_day_dates_the_times(tmp_path):
+    rows = logged(tmp_path, "ID,Name,Day,time\n0,b,2026-05-03,23:59:55\n1,a,2026-05-04,00:00:02").logged_publications()
+    assert [row[:3] for row in rows] == [(0, 1, {"ID": 0}), (7, 0, {"ID": 1})]

@@ -1,0 +1,37 @@
+"""Accounts for the columns that could say whether a host or a link is up, or how it went down."""
+
+from roamcast.mobility.io.tables.accounting.evidence import determines, doubt
+from roamcast.mobility.io.tables.column import MISSING
+from roamcast.mobility.io.tables.headings import name_in
+from roamcast.mobility.io.tables.states import ENDINGS, FLAGS, IS_UP, PLAIN, word
+from roamcast.mobility.io.tables.table import Kind, Table
+
+HEADINGS = "state status online alive available up active enabled".split()
+_EVENTS = "kind type event action".split()
+
+
+def settle(table: Table, position: int, kind: Kind) -> None:
+    """Give a spare column the role "state" or "cause" if its words leave no doubt. Raises TraceError."""
+    column = table.spare[position]
+    heading = name_in(column.heading, (*HEADINGS, *_EVENTS))
+    if not heading and word(column.first) not in IS_UP:
+        return
+    words = set(map(word, set(column.cells) - MISSING))
+    endings = words & ENDINGS.keys()
+    if "cause" in kind.roles.values() and "cause" not in table.columns and endings and (heading or endings == words):
+        table.use(position, "cause")
+        return
+    # "Stopped" and "failed" also tell of movement and of fixes, and flags of anything.
+    telling = {*PLAIN, *FLAGS} if heading in HEADINGS else {*PLAIN}
+    says_down = any(not IS_UP[state] for state in words & telling)
+    if not says_down or not (heading or words <= telling) or table.columns.keys() & {"down", "up"}:
+        return
+    if "state" in table.columns and determines(table.columns["state"], column):
+        return
+    is_plain = words <= (telling if heading in PLAIN else {*PLAIN})
+    if "state" not in kind.roles.values():
+        doubt(table, position, "say which rows hold", advice="delete the others")
+    elif heading and is_plain and "state" not in table.columns:
+        table.use(position, "state")
+    else:
+        doubt(table, position, "say whether something is up or down", {"state": "that"})
