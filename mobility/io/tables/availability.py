@@ -15,7 +15,7 @@ import numpy as np
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
-from roamcast.mobility.io.options import Options
+from roamcast.mobility.io.options import SECONDS, Options
 from roamcast.mobility.io.tables import periods, sessions, states
 from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.accounting.hosts import HostOf
@@ -25,7 +25,7 @@ from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, T
 from roamcast.mobility.io.tables.periods import Span
 from roamcast.mobility.io.tables.sessions import Change, Period, Stated
 from roamcast.mobility.io.tables.states import ENDINGS, IS_UP, Ending, word
-from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, NoColumns, Table, read_table
+from roamcast.mobility.io.tables.table import FREE_TEXT, SKIPPED, Kind, NoColumns, Table, read_table
 from roamcast.mobility.io.tables.times import DAY, PERIOD_ROLES, Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
@@ -35,7 +35,7 @@ _ROLES = roles_by_heading(
         "time": f"{TIME_HEADINGS} eventtime",
         "date": DATE_HEADINGS,
         "node": f"nodenum machine machineid server serverid peer peerid {HOST_HEADINGS}",
-        "state": "state status updown eventtype event action type available alive reachable",
+        "state": "newstate newstatus state status updown eventtype event action type available alive reachable",
         "start": "start starttime eventstarttime started startedat begin since from",
         "end": "end endtime eventendtime eventstoptime ended endedat stop stoptime until to",
         "duration": "duration length",
@@ -62,7 +62,6 @@ _SHAPES = (
 _RESOLUTIONS = ("recovered", "restored", "resolved", "repaired", "fixed")
 _REMARKS = ("note", "notes", "remark", "remarks", "comment", "comments")
 _MIN_HEARTBEATS = 4  # rows of the usual host; fewer may be regular by chance
-_ROUNDING = 1.0  # s by which a stated duration may differ from the time between two rows
 _COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
 _STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, set columns such as "node,down,up,-"'
 
@@ -257,13 +256,21 @@ def _looks_back(table: Table, rows: Rows) -> bool:
         return False
     times = read_moments(table, "time", table.columns["node"].cells)
     lengths = read_ends(table, "duration", times) - times.seconds
-    errors = []
-    for own in rows.values():
-        order = np.array(own)[times.seconds[own].argsort()]
-        errors += np.abs(np.diff(times.seconds[order]) - lengths[order[1:]]).tolist()
-    known = [error for error in errors if not math.isnan(error)]
+    pairs = [pair for own in rows.values() for pair in pairwise(sorted(own, key=times.seconds.__getitem__))]
+    earlier, later = np.array(pairs, int).reshape(-1, 2).T
+    pauses = times.seconds[later] - times.seconds[earlier]
+
+    def fits(own: np.ndarray) -> bool:
+        return not np.isnan(own).all() and not (np.abs(own - pauses) > _rounding(table)).any()
+
     changes_state = len({IS_UP.get(state) for state in _state_words(table, _RESOLUTIONS)}) > 1
-    return np.isnan(lengths).all() or (changes_state and bool(known) and max(known) <= _ROUNDING)
+    return bool(np.isnan(lengths).all()) or (changes_state and fits(lengths[later]) and not fits(lengths[earlier]))
+
+
+def _rounding(table: Table) -> float:
+    """Return by how much (s) a stated duration may differ from the time between two rows."""
+    unit = table.columns["duration"].unit if "duration" in table.columns else None
+    return max(SECONDS.get(unit or "s", 1.0), 1.0)
 
 
 def _read_periods(table: Table, rows: Rows) -> tuple[Times, dict[int, Stated]]:
@@ -296,7 +303,7 @@ def _read_periods(table: Table, rows: Rows) -> tuple[Times, dict[int, Stated]]:
     if name_in(columns[first].heading, _TOTALS) and not table.source.options.columns:
         _refuse_totals(table, times, starts, ends, rows)
     if first == "time":
-        _follow_later_rows(starts, ends, are_up, rows)
+        _follow_later_rows(table, second, starts, ends, are_up, rows)
     stated = map(Stated, map(Span, starts.tolist(), ends.tolist(), are_up, table.lines), _endings(table))
     return times, {row: one for row, one in enumerate(stated) if not is_blank[row]}
 
@@ -344,12 +351,22 @@ def _refuse_totals(table: Table, times: Times, starts: np.ndarray, ends: np.ndar
         raise table.error(f"{found}, which could be lengths of time; if they are moments, set {table.columns_key()}")
 
 
-def _follow_later_rows(starts: np.ndarray, ends: np.ndarray, are_up: Sequence[bool], rows: Rows) -> None:
+def _follow_later_rows(
+    table: Table, role: str, starts: np.ndarray, ends: np.ndarray, are_up: Sequence[bool], rows: Rows
+) -> None:
     """Adjust `ends` in a log of events. There, a state holds until the next row, and the last recovery for good."""
     for own in rows.values():
         order = sorted(own, key=lambda row: (starts[row], ends[row]))
         for row, following in pairwise(order):
-            if ends[row] == math.inf or abs(ends[row] - starts[following]) < _ROUNDING:
+            is_change = are_up[row] != are_up[following]
+            encloses = are_up[row] and ends[following] <= ends[row]
+            if ends[row] == math.inf or (is_change and abs(ends[row] - starts[following]) <= _rounding(table)):
                 ends[row] = starts[following]
+            elif is_change and not encloses:
+                aside = table.columns_key({role: SKIPPED})
+                hint = (
+                    f"the host changes at another time in line {table.lines[following]}, so correct it, or use {aside}"
+                )
+                raise table.columns[role].error_in(row, hint)
         if len(order) > 1 and are_up[order[-1]] and not are_up[order[-2]] and ends[order[-2]] == starts[order[-1]]:
             ends[order[-1]] = math.inf

@@ -21,8 +21,8 @@ from roamcast.mobility.io.tables import periods, states
 from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.column import MISSING
 from roamcast.mobility.io.tables.containers import head_rows
-from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
-from roamcast.mobility.io.tables.table import Kind, Table, listed
+from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, find_roles, roles_by_heading, unit_in
+from roamcast.mobility.io.tables.table import SKIPPED, Kind, Table, listed
 from roamcast.mobility.io.tables.times import Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
@@ -55,13 +55,18 @@ _COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_l
 _END_HINT = "use max_gap = SECONDS, after which a silent link is gone, or end such links with a row whose pdr is 0"
 # In an irregular log, a link has fallen silent if it has had no row for this many times its longest pause between rows.
 SILENCE_FACTOR = 5
+_MIN_PROBES = 3
 _MIN_POLLS = 5  # rows of the usual link; fewer may be regular by chance
 
 
 def _select(index: dict[str, int], headings: Sequence[str], is_named: bool = False) -> dict[str, int]:
     if "loss" in index and unit_in(headings[index["loss"]]) == "dB":
         index["path_loss"] = index.pop("loss")
-    if "end" in index or "time" not in index:
+    period = find_roles(headings, {"from": "time", "to": "end"})  # these may also head the hosts
+    index = {
+        role: column for role, column in period.items() if column not in index.values() and len(period) == 2
+    } | index
+    if "end" in index:
         index.pop("duration", None)
     if not is_named:  # in a header, "state" may mean anything
         index.pop("state", None)
@@ -123,6 +128,8 @@ def _read(source: Source) -> Movement:
         ends = np.nan_to_num(read_ends(table, end, times), nan=math.inf, posinf=math.inf)
         table.columns[end].refuse(ends < times.seconds, "expected start <= end, but the period ends before it starts")
     measurements = sorted(_measurements(table, times.seconds, ends, pairs))
+    if end == "duration" and not options.columns:
+        _refuse_probes(table, measurements)
     measurements = sorted(_changes_of_periods(source, measurements) if end else _one_per_instant(table, measurements))
     channels = {one.channel for one in measurements if one.channel}
     if (surveyed := _k7_channels(table)) is not None:
@@ -217,10 +224,20 @@ def _one_per_instant(table: Table, measurements: Sequence[_Measurement]) -> Iter
             other = next((one for one in others if (one.is_ratio, one.value) != (first.is_ratio, first.value)), None)
             if other and any(one.is_ratio for one in rows):
                 found = f"found a second quality of {_describe(first.link)} for the time of line {first.line}"
-                unused = f" (the columns {listed(list(table.unused.values()))} are unused)" if table.unused else ""
+                unused = f" (unused: {listed(list(table.unused.values()))})" if table.unused else ""
                 raise TraceError(table.path, other.line, f"{found}{unused}; keep one, or give each its own time")
             table.source.count("rows of one link and time averaged", len(others))
             yield first._replace(value=fmean(one.value for one in rows)) if other else first
+
+
+def _refuse_probes(table: Table, measurements: Sequence[_Measurement]) -> None:
+    """Refuse regular rows that are all equally brief, since their duration may be that of a measurement."""
+    lengths = {round(one.end - one.time, 3) for one in measurements}
+    series = [[one.time for one in own] for own in _by_series(measurements).values()]
+    if len(lengths) == 1 and lengths.pop() < (periods.poll_interval(series, _MIN_PROBES) or 0.0):
+        found = f"found the column {quote(table.columns['duration'].heading)}, which could be of links or of probes"
+        aside = table.columns_key({"duration": SKIPPED})
+        raise table.error(f"{found}; use {table.columns_key()} if a link is gone in between, or else {aside}")
 
 
 def _changes_of_periods(source: Source, measurements: Sequence[_Measurement]) -> Iterator[_Measurement]:

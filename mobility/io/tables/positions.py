@@ -223,14 +223,18 @@ def _refuse_merged_hosts(table: Table, kind: Kind, hosts: Cells, times: np.ndarr
     rows = rows[times[rows].argsort(kind="stable")]
     track = points[rows, :2]
     length = _steps(track).sum()
-    if len(rows) < _MIN_ROWS or length <= max(2, len(rows) / 20) * np.hypot(*np.ptp(track, axis=0)):
+    instants = len(np.unique(times[rows]))
+    is_zigzag = len(rows) >= _MIN_ROWS and length > max(2, len(rows) / 20) * np.hypot(*np.ptp(track, axis=0))
+    if not (is_zigzag or (length and 2 * instants <= len(rows))):
         return
     source = Source(table.path, table.source.files, table.source.options)
     for position, column in read_table(table.path, source, kind, lambda heading, cells: True).spare.items():
         groups = _numbered(_numbered(column.cells)[rows].tolist())
         order = groups.argsort(kind="stable")
         divided_length = _steps(track[order])[np.diff(groups[order]) == 0].sum()
-        if position in table.unused and 2 * (groups.max() + 1) <= len(rows) and 4 * divided_length < length:
+        has_row_per_instant = instants * (groups.max() + 1) == len(rows) == len(set(zip(times[rows], groups)))
+        has_long_groups = 2 * (groups.max() + 1) <= len(rows)
+        if position in table.unused and (has_long_groups or has_row_per_instant) and 4 * divided_length < length:
             found = f"found a track that leaps to and fro, but {quote(column.heading)} seems to tell several apart"
             choices = (
                 f"use {table.columns_key({position: 'node', 'node': '-'})}, or {table.columns_key()} to set it aside"

@@ -13,7 +13,7 @@ from roamcast.mobility.io.tables.accounting import clocks, ends, hosts, status
 from roamcast.mobility.io.tables.headings import name_in, words_in
 from roamcast.mobility.io.tables.table import Kind, Table, listed, read_table
 
-_NAMES = {*hosts.HEADINGS, *hosts.RUNS, *clocks.HEADINGS, *clocks.DAYS, *status.HEADINGS}
+_NAMES = {*hosts.HEADINGS, *hosts.RUNS, *clocks.HEADINGS, *clocks.DAYS, *clocks.PARTS, *status.HEADINGS}
 _WORDS = clocks.WORDS | ends.EDGES | ends.LENGTHS
 _MAX_UNUSED = 4  # headings that the summary lists
 
@@ -34,6 +34,9 @@ def read_accounted(path: Path, source: Source, kind: Kind, host_of: hosts.HostOf
         for position in list(table.spare):
             if not table.roles[position]:  # unlike a log's attribute
                 hosts.settle_runs(table, position)
+                clocks.settle_parts(table, position)
+                if has_periods:
+                    ends.settle_modifiers(table, position)
                 ends.settle(table, position, has_periods)
                 status.settle(table, position, kind)
             if position in table.spare:

@@ -22,6 +22,8 @@ from roamcast.mobility.io.values import quote
 
 HEADINGS = TIME_HEADINGS.split()
 DAYS = ("date", "day", "weekday")
+_COARSE = ("hour", "minute")
+PARTS = (*_COARSE, "ms", "millis", "msec", "usec", "nsec", "nanosec")
 WORDS = set("time timestamp date datetime utc unix epoch at when clock".split())  # within a heading
 _DRIFT = 0.01  # share of a table's duration by which two clocks that run in step may differ
 _LAG = 2.0  # s by which they may differ besides, unless one has only minutes
@@ -54,6 +56,21 @@ def settle_days(table: Table) -> None:
         if _begins_again(table, times, days):
             table.spare[position] = days
             doubt(table, position, "give each row's day", choices, "" if choices else "write each time with its date")
+
+
+def settle_parts(table: Table, position: int) -> None:
+    """Refuse a column that could be the hours or the milliseconds of the times. Raises TraceError."""
+    column, times = table.spare[position], first_times(table)
+    name = name_in(column.heading, PARTS)
+    if not name or times is None or not varies(column):
+        return
+    if name in _COARSE:
+        is_needed = not CLOCK.match(times.first) and _begins_again(table, times, column)
+    else:
+        keys = [other.cells for role, other in table.columns.items() if role in ("node", "sender", "receiver")]
+        is_needed = len(set(zip(times.cells, *keys))) < len(table.lines)
+    if is_needed:
+        doubt(table, position, "be a part of each time", advice=f"add it to {quote(times.heading)}")
 
 
 def _begins_again(table: Table, times: Column, days: Column) -> bool:

@@ -6,18 +6,22 @@ import numpy as np
 
 from roamcast.mobility.io.options import SECONDS, Options
 from roamcast.mobility.io.tables.accounting import clocks, hosts
-from roamcast.mobility.io.tables.accounting.evidence import BOOKKEEPING, MEASURES, doubt, first_times, moments
+from roamcast.mobility.io.tables.accounting.evidence import BOOKKEEPING, MEASURES, doubt, first_times, moments, varies
 from roamcast.mobility.io.tables.column import MISSING, Column, is_numeric
-from roamcast.mobility.io.tables.headings import name_in, words_in
+from roamcast.mobility.io.tables.headings import name_in, unit_in, words_in
 from roamcast.mobility.io.tables.states import IS_UP, word
 from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.tables.times import PERIOD_ROLES
 
 # Words within a heading.
-EDGES = set("start begin end ends stop finish until till down up back leave departure expires".split())
+EDGES = set(
+    "start begin since from to t end ends stop finish until till down up back arrival leave departure expires "
+    "recovered restored repaired".split()
+)
 LENGTHS = set(
     "duration dur lasted lasting for outage downtime pause dwell wait seconds secs minutes mins hours".split()
 )
+_REPEATS = set("every repeat repeats offset reverse bidirectional symmetric".split())
 _STARTS = ("start", "starttime", "begin", "since")
 _ANY_TIME = Options(time_unit="h", date_order="day")  # leaves no notation in doubt
 
@@ -29,7 +33,13 @@ def settle(table: Table, position: int, has_periods: bool) -> None:
     words = words_in(column.heading)
     has_other_meaning = words & MEASURES or name_in(column.heading, (*hosts.HEADINGS, *clocks.DAYS, *clocks.HEADINGS))
     could_end = has_periods or (words and words <= EDGES | LENGTHS)
-    if starts is None or has_other_meaning or not could_end or not _has_times(table, column):
+    if starts is None:
+        is_named = words and (words <= EDGES | LENGTHS | {"when"} or name_in(column.heading, clocks.HEADINGS))
+        if (is_named or (has_periods and clocks.is_moment(column.first))) and _has_times(table, column):
+            choices = {"time": "its start", "end": "its end"} if has_periods else {"time": "that"}
+            doubt(table, position, "say when a row holds", choices)
+        return
+    if has_other_meaning or not could_end or not _has_times(table, column):
         return
     edges = [other for role, other in table.columns.items() if role in ("time", *PERIOD_ROLES, "duration")]
     if len(edges) > 1:
@@ -42,6 +52,17 @@ def settle(table: Table, position: int, has_periods: bool) -> None:
             doubt(table, position, "say how long a row holds", {"end": "the time of its end", "duration": "its length"})
     elif not _counts_along(table, starts, column):
         doubt(table, position, "say how long a host stays", advice="add a row for each departure")
+
+
+def settle_modifiers(table: Table, position: int) -> None:
+    """Refuse a spare column that could repeat, shift or mirror its rows, or scale their times. Raises TraceError."""
+    column = table.spare[position]
+    words = words_in(column.heading)
+    is_in_force = "reverse" in words or any(IS_UP.get(word(cell), True) for cell in column.given)
+    if words & _REPEATS and column.shapes and is_in_force:
+        doubt(table, position, "repeat, shift or mirror a row", advice="write out each row that it stands for")
+    if name_in(column.heading, ("unit", "units")) and any(unit_in(f"({cell})") in SECONDS for cell in column.given):
+        doubt(table, position, "give the unit of the times", advice="write it in their heading, as in duration_min")
 
 
 def _has_times(table: Table, column: Column) -> bool:
@@ -62,7 +83,9 @@ def _lacks_ends(table: Table, starts: Column, column: Column) -> bool:
         names = table.columns["node"].cells
         return all(are_up) or set(compress(names, are_up)) != set(names)
     own, other = (moments(table, each, table.source.options) for each in (starts, column))
-    return bool(own and other and np.ptp(own.seconds) > 0 and not (other.seconds <= own.seconds).any())
+    return bool(
+        own and other and varies(column) and np.ptp(own.seconds) > 0 and not (other.seconds <= own.seconds).any()
+    )
 
 
 def _numbers_rows(column: Column) -> bool:

@@ -10,7 +10,7 @@ from typing import NoReturn
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.tables.column import Column
-from roamcast.mobility.io.tables.table import SKIPPED, Table
+from roamcast.mobility.io.tables.table import SKIPPED, Table, listed
 from roamcast.mobility.io.tables.times import PERIOD_ROLES, Times, read_moments
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import quote
@@ -18,10 +18,12 @@ from roamcast.mobility.io.values import quote
 # With one of these words, a heading stands above a measurement or a count.
 MEASURES = set(
     "battery batt voltage rssi snr signal noise temp temperature speed vel velocity distance accuracy error variance "
-    "count packets bytes sent frames seq sequence ticket row index delay latency rtt jitter age rate level".split()
+    "count packets bytes sent frames seq sequence ticket row index delay latency rtt jitter age rate level "
+    "freq frequency channel power mcs etx hops".split()
 )
 # With one of these, it tells when a row was stored.
 BOOKKEEPING = set("received server uploaded logged created updated inserted exported reported saved".split())
+_MAX_OTHERS = 4  # headings that a refusal lists
 _SAMPLE = 1000  # rows by which times are compared
 
 
@@ -31,7 +33,10 @@ def doubt(table: Table, position: int, meaning: str, choices: Mapping[str, str] 
     aside = f"{table.columns_key({position: SKIPPED})} to set it aside"
     remedy = f"{advice}, or use {aside}" if advice else f"use {', '.join(keys)}, or {aside}"
     found = f"found the column {quote(table.spare[position].heading)}, which could {meaning}"
-    raise table.error(f"{found}; {remedy}")
+    others = [heading for other, heading in sorted(table.unused.items()) if other != position]
+    raise table.error(
+        f"{found}; {remedy}" + (f" (each also sets aside {listed(others, _MAX_OTHERS)})" if others else "")
+    )
 
 
 def determines(keys: Column, values: Column) -> bool:

@@ -12,6 +12,7 @@ type HostOf = Callable[[str], int | None]  # the scenario's host with a name or 
 
 HEADINGS = HOST_HEADINGS.split()
 RUNS = "run runid trial seed replication repetition experiment scenario".split()
+_PARTS = ("interface", "iface", "port", "service", "process")
 _LABELS = ("id", "uid", "name")  # these headings may stand above the labels of rows as well as above hosts
 
 
@@ -33,12 +34,17 @@ def settle(table: Table, host_of: HostOf | None) -> None:
         pairs = set(zip(hosts.cells, rival.cells))
         if all(host_of(host) == host_of(name) is not None for host, name in pairs):
             continue
-        are_names = all(host_of(name) is not None and not name.isdecimal() for _, name in pairs)
+        are_names = any(host_of(name) is not None and not name.isdecimal() for _, name in pairs)
         are_numbers = all(host.isdecimal() for host, _ in pairs)
         are_aliases = are_numbers and are_names and has_heading and determines(hosts, rival)
+        is_second_host = has_heading and are_names and not are_numbers and not table.roles[position]
         if are_aliases and labels_rows:
             table.use(position, role)
-        elif are_aliases or (labels_rows and are_numbers and (are_names or (has_heading and not is_unique(rival)))):
+        elif (
+            are_aliases
+            or is_second_host
+            or (labels_rows and are_numbers and (are_names or (has_heading and not is_unique(rival))))
+        ):
             doubt(table, position, f"name the hosts in place of {quote(hosts.heading)}", {role: "that"})
 
 
@@ -48,7 +54,10 @@ def _has_one_row_at_a_time(table: Table, hosts: Column) -> bool:
 
 
 def settle_runs(table: Table, position: int) -> None:
-    """Refuse a table that has the same hosts in several experiments. Raises TraceError."""
+    """Refuse a table that has the same hosts in several experiments, or states of their parts. Raises TraceError."""
     column = table.spare[position]
+    has_states = table.columns.keys() >= {"node", "state"}
+    if has_states and name_in(column.heading, _PARTS) and not determines(table.columns["node"], column):
+        doubt(table, position, "tell a host's parts apart", advice="keep the rows of one")
     if name_in(column.heading, RUNS) and varies(column):
         doubt(table, position, "tell several experiments apart", advice="keep the rows of one")

@@ -1,12 +1,13 @@
 """Accounts for the columns that could say whether a host or a link is up, or how it went down."""
 
-from roamcast.mobility.io.tables.accounting.evidence import determines, doubt
+from roamcast.mobility.io.tables.accounting.evidence import doubt
 from roamcast.mobility.io.tables.column import MISSING
-from roamcast.mobility.io.tables.headings import name_in
-from roamcast.mobility.io.tables.states import ENDINGS, FLAGS, IS_UP, PLAIN, word
+from roamcast.mobility.io.tables.headings import name_in, words_in
+from roamcast.mobility.io.tables.states import ENDINGS, FLAGS, IS_UP, PLAIN, down_rows, word
 from roamcast.mobility.io.tables.table import Kind, Table
 
 HEADINGS = "state status online alive available up active enabled".split()
+_EARLIER = {"old", "previous", "prev", "before", "last"}
 _EVENTS = "kind type event action".split()
 
 
@@ -26,7 +27,9 @@ def settle(table: Table, position: int, kind: Kind) -> None:
     says_down = any(not IS_UP[state] for state in words & telling)
     if not says_down or not (heading or words <= telling) or table.columns.keys() & {"down", "up"}:
         return
-    if "state" in table.columns and determines(table.columns["state"], column):
+    if (used := table.columns.get("state")) and (down_rows(used) == down_rows(column)).all():
+        return
+    if used and words_in(column.heading) & _EARLIER:
         return
     is_plain = words <= (telling if heading in PLAIN else {*PLAIN})
     if "state" not in kind.roles.values():

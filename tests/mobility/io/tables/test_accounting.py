@@ -51,6 +51,16 @@ def test_a_column_that_cannot_matter_needs_no_key(tmp_path, heading, cells):
         ("t,x,y,pause 0,0,0,30 60,1,1,5 90,2,2,30", "pause", ["time,x,y,-"]),
         ("t,x,y,active 0,0,0,1 9,1,1,0", "active", ["time,x,y,state", "time,x,y,-"]),
         ("t,x,y,lift 0,0,0,up 9,1,1,down", "lift", ["time,x,y,state", "time,x,y,-"]),
+        ("t,x,y,hour 0,0,0,10 30,1,1,10 0,5,5,11", "hour", ["time,x,y,-"]),
+        ("t,x,y,ms 0,0,0,0 0,1,1,500 1,2,2,0", "ms", ["time,x,y,-"]),
+        ("node,x,y,when a,0,0,0 b,1,1,30", "when", ["node,x,y,time", "node,x,y,-"]),
+        ("src,dst,pdr,t1 a,b,1,40", "t1", [f"sender,receiver,ratio,{role}" for role in ("time", "end", "-")]),
+        ("src,dst,pdr,pdr_reverse a,b,1,0", "pdr_reverse", ["sender,receiver,ratio,-"]),
+        (
+            "t,src,dst,pdr,duration 0,a,b,1,1 10,a,b,.9,1 20,a,b,.8,1",
+            "duration",
+            ["time,sender,receiver,ratio,duration", "time,sender,receiver,ratio,-"],
+        ),
         ("node,t,x,y,seed a,0,0,0,1 a,0,5,5,2", "seed", ["node,time,x,y,-"]),
         (
             "src,dst,start,bis,pdr a,b,0,40,1",
@@ -82,6 +92,10 @@ def test_a_column_that_divides_a_host_is_not_passed_over(tmp_path):
         f"{team},1,{time + late},{time + 200 * late},0" for time in range(0, 60, 10) for late, team in enumerate("AB")
     ]
     assert '"team" seems to tell several apart' in refusal(tmp_path, "\n".join(["team,node,t,x,y", *rows]))
+
+
+def test_hosts_that_stand_under_an_unknown_heading_are_not_merged(tmp_path):
+    assert '"wer" seems to tell several apart' in refusal(tmp_path, lines("t,x,y,wer 0,0,0,ann 0,50,0,ben"))
 
 
 @pytest.mark.parametrize(("heading", "up", "down"), [("Status", "online", "offline"), ("alive", 1, 0)])
@@ -130,6 +144,7 @@ def churn(tmp_path, rows):
         "ID,Name,down,up 2,gateway,40,70 0,sensor,80,90",
         "node,down,up,reported~by carl,40,70,ben ann,80,90,ben",
         "node,down,up,minutes carl,40,70,0.5 ann,80,90,0.2",
+        "time,node,old~state,new~state 40,carl,up,down 80,ann,up,down",
         "time,node,state,battery 40,carl,down,2 80,ann,down,3",
     ],
 )
@@ -144,6 +159,10 @@ def test_the_hosts_of_churn_are_those_that_the_scenario_knows(tmp_path, rows):
         ("node,name,down,up 1,ann,40,70 2,ben,80,90", "name"),
         ("time,node,state,Dauer 40,ben,down,30", "Dauer"),
         ("40,ben,down,30", "no. 4"),
+        ("node,down,up,every ben,40,45,20", "every"),
+        ("node,down,duration,unit ben,40,1,min ann,20,5,s", "unit"),
+        ("time,host,interface,state 40,ben,wlan0,down 45,ben,eth0,up", "interface"),
+        ("time,node,peer,state 40,ben,ann,down", "node"),
         ("node,down,up,down2,up2 ben,10,20,50,60", "down2"),
         ("node,down,up,minutes ben,10,,5 ann,10,20,", "minutes"),
         ("time,node,state,status 10,ben,up,up 20,ben,up,down", "status"),

@@ -184,6 +184,7 @@ def test_parquet_and_gzip_are_recognized_by_content(read):
         ("node,down,up\nann,10:00:00,09:00:00\nben,07:00:00,08:00:00", ":2: .* give both ends a date"),
         ("node,start,end,state\nann,0,60,up\nann,50,70,down", ":3: .* contradicts another .line 2."),
         ("Node,Down time,Up time\nann,40,70", ':1: .* lengths of time; .* columns = "node,down,up"'),
+        ("time,node,event,duration\n40,ann,shutdown,2\n70,ann,boot,12", ":2: .* another time in line 3, .*state,-"),
         ("time,ann,bob\n0,1,22.5", ":1: found no columns for a host"),
     ],
 )
@@ -242,3 +243,8 @@ def test_a_host_that_is_first_polled_late_joins_then(read):
 def test_no_period_cancels_another(read, rows, sessions, step):
     lines = ["node,start,end,state", *(f"ann,{row}" for row in rows.split()[::step])]
     assert read("\n".join(lines)) == {"ann": sessions}
+
+
+def test_durations_that_fit_both_neighbors_count_forward(read):
+    rows = "time,node,state,duration\n20,ann,down,20\n40,ann,up,20\n60,ann,down,20"
+    assert read(rows) == {"ann": [(-inf, 20), (40, 60), (80, inf)]}

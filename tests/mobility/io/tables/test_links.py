@@ -199,6 +199,7 @@ def test_a_written_table_is_a_list_of_changes(tmp_path):
     "text",
     [
         "src,dst,start,end,pdr\na,b,0,40,1\na,b,70,,1",
+        "src,dst,from,to,pdr\na,b,0,40,1\na,b,70,,1",
         "src,dst,time,duration,pdr\na,b,70,,1\na,b,0,40,1",
         "src,dst,start,end,pdr\na,b,40,70,0\na,b,0,,1",
         "src,dst,time,pdr,status\na,b,0,1,up\na,b,40,1,down\na,b,70,1,up",
