@@ -248,3 +248,7 @@ def test_no_period_cancels_another(read, rows, sessions, step):
 def test_durations_that_fit_both_neighbors_count_forward(read):
     rows = "time,node,state,duration\n20,ann,down,20\n40,ann,up,20\n60,ann,down,20"
     assert read(rows) == {"ann": [(-inf, 20), (40, 60), (80, inf)]}
+
+
+def test_outages_without_a_length_are_no_sessions(read):
+    assert read("node,down,up\nann,40,40") == {"ann": [(-inf, inf)]}

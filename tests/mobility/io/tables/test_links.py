@@ -221,6 +221,11 @@ def test_periods_without_one_meaning_are_refused(tmp_path, text, message):
     assert re.search(message, refusal(tmp_path, f"src,dst,start,end,pdr\n{text}"))
 
 
+def test_a_link_that_returns_needs_its_quality(tmp_path):
+    message = refusal(tmp_path, "time,src,dst,pdr,status\n0,a,b,1,up\n40,a,b,,down\n70,a,b,,up")
+    assert ':4: found "up" in the column "status"; expected the link\'s quality' in message
+
+
 def test_no_row_replaces_another_of_the_same_time(tmp_path):
     assert ":3: found a second quality" in refusal(tmp_path, "time,src,dst,pdr\n5,a,b,0.1\n5,a,b,0.2")
     assert rows(read(tmp_path, "src,dst,rssi\na,b,-70\na,b,-78"), "path_loss") == [(0, "a", "b", 90)]
