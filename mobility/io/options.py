@@ -110,9 +110,8 @@ class Options(TableOptions):
     )
     gaps: Literal["down", "line", "stay"] | None = Field(
         None,
-        description="during a gap, a host is down, moves in a straight line, or stays and then jumps; "
-        "by default a line, but down if max_gap is given or a GPS log pauses for over an hour; "
-        'with "stay", a link keeps its quality although a log stops listing it',
+        description="during a gap, a host is down, moves in a line, or stays and then jumps; "
+        "by default a line, but down with max_gap or if a GPS log pauses for over an hour; a silent link may stay",
     )
     max_gap: float | None = Field(
         None,

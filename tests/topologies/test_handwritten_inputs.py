@@ -76,7 +76,7 @@ def test_still_hosts_in_other_spellings(tmp_path, text, options):
 
 
 def test_a_second_position_without_a_time_is_refused(tmp_path):
-    assert refusal(tmp_path, "node,when,x,y\na,0,0,0\na,5,9,0\n").startswith("trace:3: found a second position of")
+    assert refusal(tmp_path, "node,wann,x,y\na,0,0,0\na,5,9,0\n").startswith("trace:3: found a second position of")
 
 
 def test_each_village_keeps_its_hosts():

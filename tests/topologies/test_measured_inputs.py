@@ -64,14 +64,15 @@ def test_a_map_of_tunnels_has_no_radio_links():
 
 
 def test_a_list_of_outages_is_refused_until_its_columns_are_named():
-    with pytest.raises(ScenarioError, match='"node,down,up,-" for downtime'):
+    with pytest.raises(ScenarioError, match='"node,down,up,cause" for downtime'):
         load("outages")
     scenario = load("outages", {"churn.columns": "node,down,up,-"})
     assert overview.describe(scenario) == "3 hosts, mean speed 0 m/s, availability 95.2 %, 1 connected part"
 
 
 def test_each_boot_after_a_power_cut_is_a_departure():
-    assert [fault.at for fault in load("boot-log").all_faults() if fault.action == "crash"] == [69, 139, 100]
+    departures = [(fault.at, fault.action) for fault in load("boot-log").all_faults() if fault.action != "start"]
+    assert departures == [(69, "crash"), (139, "crash"), (100, "stop")]
 
 
 @pytest.mark.parametrize(
