@@ -22,6 +22,7 @@ from roamcast.mobility.io.values import quote
 TOTALS = ("downtime", "uptime")  # these headings may stand above lengths as well as above moments
 # Beside a period, these words say how an outage has ended.
 _RESOLUTIONS = ("recovered", "restored", "resolved", "repaired", "fixed")
+_MIN_FITS = 4  # durations that equal the time since the previous row; fewer may do so by chance
 _MIN_HEARTBEATS = 4  # rows of the usual host; fewer may be regular by chance
 _STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, set columns such as "node,down,up,-"'
 type Rows = dict[str, list[int]]  # by host
@@ -68,7 +69,10 @@ def looks_back(table: Table, rows: Rows) -> bool:
         return not np.isnan(own).all() and not (np.abs(own - pauses) > _rounding(table)).any()
 
     changes_state = len({IS_UP.get(state) for state in _state_words(table, _RESOLUTIONS)}) > 1
-    return bool(np.isnan(lengths).all()) or (changes_state and fits(lengths[later]) and not fits(lengths[earlier]))
+    first_rows_have_lengths = (np.delete(lengths, later) > 0).any()
+    could_be_chance = first_rows_have_lengths and len(pairs) < _MIN_FITS
+    fits_only_back = changes_state and fits(lengths[later]) and not fits(lengths[earlier])
+    return bool(np.isnan(lengths).all()) or (fits_only_back and not could_be_chance)
 
 
 def _rounding(table: Table) -> float:

@@ -252,3 +252,7 @@ def test_durations_that_fit_both_neighbors_count_forward(read):
 
 def test_outages_without_a_length_are_no_sessions(read):
     assert read("node,down,up\nann,40,40") == {"ann": [(-inf, inf)]}
+
+
+def test_one_duration_that_equals_the_time_since_the_previous_row_still_counts_forward(read):
+    assert read("time,node,state,duration\n0,ann,up,120\n5,ann,down,5") == {"ann": [(0, 5), (10, 120)]}
