@@ -5,19 +5,23 @@ import math
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import pairwise
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.mobility.io.base import Capabilities, Format, Match, Source
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.link_rows import LinkRows
 from roamcast.mobility.io.options import TABLE_OPTIONS
+from roamcast.mobility.io.tables import link_series, states
+from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.column import MISSING
-from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, roles_by_heading, unit_in
-from roamcast.mobility.io.tables.table import Kind, Table, read_table
-from roamcast.mobility.io.tables.times import Times, read_moments
+from roamcast.mobility.io.tables.containers import head_rows
+from roamcast.mobility.io.tables.headings import DATE_HEADINGS, TIME_HEADINGS, find_roles, roles_by_heading, unit_in
+from roamcast.mobility.io.tables.link_series import END_HINT, WRITTEN_HEADINGS, Measurement
+from roamcast.mobility.io.tables.table import Kind, Table
+from roamcast.mobility.io.tables.times import Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError, write_files
 from roamcast.mobility.io.values import quote
 from roamcast.mobility.link_table import LinkTable
@@ -38,27 +42,40 @@ _ROLES = roles_by_heading(
         "path_loss": "pathloss attenuation",
         "signal": "rssi meanrssi avgrssi signal",
         "channel": "channel",
+        "end": "end endtime stop stoptime until",
+        "duration": "duration",
+        "state": "state",
     }
 )
 _VALUES = ("ratio", "loss", "path_loss", "signal")  # of several in one row, the earliest here counts
 _COLUMNS_HINT = 'expected a header such as "time,src,dst,pdr", with loss, path_loss or rssi in place of pdr'
-_END_HINT = (
-    "give the file as mobility.trace with max_gap, the seconds after which a silent link is gone, "
-    "or end such links with a row whose pdr is 0"
-)
-# A link has fallen silent if it has had no row for this many times its longest pause between rows.
-SILENCE_FACTOR = 5
 
 
-def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
+def _select(index: dict[str, int], headings: Sequence[str], is_named: bool = False) -> dict[str, int]:
     if "loss" in index and unit_in(headings[index["loss"]]) == "dB":
         index["path_loss"] = index.pop("loss")
+    period = find_roles(headings, {"from": "time", "to": "end"})  # these may also head the hosts
+    if len(period) == 2 and not {*period.values()} & {*index.values()}:
+        index = period | index
+    if "end" in index:
+        index.pop("duration", None)
+    if not is_named:  # in a header, "state" may mean anything
+        index.pop("state", None)
     return index if index.keys() >= {"sender", "receiver"} and index.keys() & _VALUES else {}
 
 
 _KIND = Kind(
-    roles=_ROLES, select=_select, missing="for sender, receiver and link quality", hint=_COLUMNS_HINT, optional=_VALUES
+    roles=_ROLES,
+    select=_select,
+    missing="for sender, receiver and link quality",
+    hint=_COLUMNS_HINT,
+    optional=(*_VALUES, "end", "duration", "state"),
 )
+
+
+def has_ratios(head: Head) -> bool:
+    """Return whether a file has the header of a link table with delivery ratios."""
+    return any(_KIND.assign(cells).keys() & {"ratio", "loss"} for cells in head_rows(head, _KIND.is_header))
 
 
 def _k7_channels(table: Table) -> list[str] | None:
@@ -70,27 +87,32 @@ def _k7_channels(table: Table) -> list[str] | None:
     return None
 
 
-class _Measurement(NamedTuple):
-    time: float  # s
-    line: int
-    link: tuple[str, str]  # the sender and the receiver
-    channel: str  # empty for all channels
-    is_ratio: bool  # or else `value` is a path loss (dB)
-    value: float
-
-
 def _read(source: Source) -> Movement:
-    table = read_table(source.path, source, _KIND)
+    options = source.options
+    table = read_accounted(source.path, source, replace(_KIND, select=partial(_select, is_named=bool(options.columns))))
+    end = next((role for role in ("end", "duration") if role in table.columns and table.columns[role].shapes), None)
     is_log = "time" in table.columns and len(set(table.columns["time"].cells)) > 1
-    if is_log and table.columns.keys() & _VALUES == {"signal"} and not source.options.max_gap:
+    states_ends = end or options.max_gap or options.gaps or "state" in table.columns
+    if is_log and table.columns.keys() & _VALUES == {"signal"} and not states_ends:
         found = "found signals over time, as in a log of received frames, in which no row ends a link"
-        raise table.error(f"{found}; {_END_HINT}")
+        raise table.error(f"{found}; {END_HINT}")
     times = Times(np.zeros(len(table.lines)))
     pairs = list(zip(map(sys.intern, table.columns["sender"].cells), map(sys.intern, table.columns["receiver"].cells)))
     if "time" in table.columns:
         times = read_moments(table, "time", pairs)
         table.columns["time"].require(times.seconds)
-    measurements = sorted(_measurements(table, times.seconds, pairs))
+    ends = np.full(len(pairs), math.inf)
+    if end:
+        ends = np.nan_to_num(read_ends(table, end, times), nan=math.inf, posinf=math.inf)
+        table.columns[end].refuse(ends < times.seconds, "expected start <= end, but the period ends before it starts")
+    measurements = sorted(_measurements(table, times.seconds, ends, pairs))
+    if end == "duration" and not options.columns:
+        link_series.refuse_probes(table, measurements)
+    measurements = sorted(
+        link_series.changes_of_periods(source, measurements)
+        if end
+        else link_series.one_per_instant(table, measurements)
+    )
     channels = {one.channel for one in measurements if one.channel}
     if (surveyed := _k7_channels(table)) is not None:
         channels.update(surveyed)
@@ -100,28 +122,30 @@ def _read(source: Source) -> Movement:
         channels.clear()  # this is no survey of channels: each link has its own, as in a mesh with several radios
     links = LinkRows(source)
     by_channel: dict[tuple[str, str, bool], dict[str, float]] = {}  # the latest values of each link and column
-    for time, line, link, channel, is_ratio, value in measurements:
+    for time, line, link, channel, is_ratio, value, _ in measurements:
         # A survey lists only what has arrived. No path loss stands for that, so their mean is of the others.
         values = by_channel.setdefault((*link, is_ratio), dict.fromkeys(channels if is_ratio else (), 0.0))
         values.update(dict.fromkeys([channel] if channel else channels or [""], value))
         mean = math.fsum(values.values()) / len(values)
         links.add(line, time, *link, *((mean, math.nan) if is_ratio else (math.nan, mean)))
-    moments = {(one.time, one.link, one.channel, one.is_ratio) for one in measurements}
-    source.count("rows replaced by a later one for the same link and time", len(measurements) - len(moments))
     if not len(links):
         raise TraceError(source.path, None, "found no link; expected rows with two hosts and a link quality")
     if len(channels) > 1:
         source.assume(f"{len(channels)} channels averaged, with a ratio of 0 where a link has no row")
-    if max_gap := source.options.max_gap:
-        for one in _before_gaps(measurements, max_gap):
-            links.add(one.line, round(one.time + max_gap, 6), *one.link, 0.0)
-            source.count(f"links ended after {max_gap:g} s without a row")
-    elif surveyed is None:
-        _warn_about_silent_links(source, measurements)
+    silent, gap = [], options.max_gap or 0.0
+    if gap:
+        silent = list(link_series.before_gaps(measurements, gap))
+    elif surveyed is None and not end and options.gaps in (None, "down"):
+        silent, gap = link_series.before_silences(table, measurements)
+    for one in silent:
+        links.add(one.line, round(one.time + gap, 6), *one.link, 0.0)
+    source.count(f"links ended after {gap:g} s without a row", len(silent))
     return links.movement(times.is_clock)
 
 
-def _measurements(table: Table, times: np.ndarray, links: Sequence[tuple[str, str]]) -> Iterator[_Measurement]:
+def _measurements(
+    table: Table, times: np.ndarray, ends: np.ndarray, links: Sequence[tuple[str, str]]
+) -> Iterator[Measurement]:
     columns = table.columns
     channels = columns["channel"].cells if "channel" in columns else [""] * len(links)
     values = np.full(len(links), math.nan)
@@ -130,7 +154,14 @@ def _measurements(table: Table, times: np.ndarray, links: Sequence[tuple[str, st
         is_open = np.isnan(values)
         values[is_open] = _values(table, role, is_open)[is_open]
         are_ratios[is_open] = role in ("ratio", "loss")
-    for one in map(_Measurement, times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist()):
+    if "state" in columns:
+        is_down = states.down_rows(columns["state"])
+        values[is_down], are_ratios[is_down] = 0.0, True
+        columns["state"].refuse(
+            np.isnan(values) & columns["state"].where(bool), "expected the link's quality beside it"
+        )
+    fields = (times.tolist(), table.lines, links, channels, are_ratios.tolist(), values.tolist(), ends.tolist())
+    for one in map(Measurement, *fields):
         if all(one.link) and not MISSING.issuperset(one.link) and not math.isnan(one.value):  # one may be called NA
             yield one
         else:  # k7 has such rows for averages
@@ -163,7 +194,7 @@ def _values(table: Table, role: str, is_used: np.ndarray) -> np.ndarray:
     return shares if role == "ratio" else 1 - shares
 
 
-def _apply_first_round(measurements: list[_Measurement]) -> None:
+def _apply_first_round(measurements: list[Measurement]) -> None:
     """Move the rows before the first repeated one to the start, as the 6TiSCH simulator does with k7 files.
 
     A survey visits one sender and channel at a time, so a link's first row says nothing about its beginning.
@@ -176,38 +207,10 @@ def _apply_first_round(measurements: list[_Measurement]) -> None:
         measurements[index] = one._replace(time=measurements[0].time)
 
 
-def _before_gaps(measurements: Sequence[_Measurement], max_gap: float) -> Iterator[_Measurement]:
-    """Yield the rows that no other one of their link follows within `max_gap` seconds."""
-    next_times: dict[tuple[str, str], float] = {}
-    for one in reversed(measurements):
-        if next_times.get(one.link, math.inf) > round(one.time + max_gap, 6):
-            yield one
-        next_times[one.link] = one.time
-
-
-def _warn_about_silent_links(source: Source, measurements: Sequence[_Measurement]) -> None:
-    """Warn if a periodic log stops listing links. Unlike a list of changes, such a log repeats values."""
-    by_link: dict[tuple[tuple[str, str], str], list[_Measurement]] = {}
-    for one in measurements:
-        by_link.setdefault((one.link, one.channel), []).append(one)
-    if all(a.value != b.value for own in by_link.values() for a, b in pairwise(own)):
-        return
-    silent: dict[tuple[str, str], int] = {}  # the last line of each link
-    for own in by_link.values():
-        pause = max((b.time - a.time for a, b in pairwise(own)), default=0.0)
-        if len(own) > 2 and own[-1].value and 0 < SILENCE_FACTOR * pause < measurements[-1].time - own[-1].time:
-            silent[own[-1].link] = own[-1].line
-    if silent:
-        (sender, receiver), line = next(iter(silent.items()))
-        example = f"such as {sender} to {receiver} after line {line}"
-        message = f"links whose rows stop early keep their last quality ({len(silent):,}, {example})"
-        source.warn("silent-links", message, _END_HINT)
-
-
 def write(table: LinkTable, names: Sequence[str] | Mapping[int, str], path: Path) -> None:
     """Write a table as CSV that reads back exactly. Raises TraceError."""
     width = 5 if table.has_path_loss else 4
-    rows: list[Sequence[object]] = [("time", "sender", "receiver", "delivery_ratio", "path_loss")[:width]]
+    rows: list[Sequence[object]] = [WRITTEN_HEADINGS[:width]]
     for time, sender, receiver, *values in table.rows.tolist():
         cells = (time, names[sender], names[receiver], *("" if math.isnan(value) else value for value in values))
         rows.append(cells[:width])
@@ -222,6 +225,6 @@ FORMAT = Format(
     is_header=_KIND.is_header,
     read=_read,
     capabilities=Capabilities(motion="contacts"),
-    options=(*TABLE_OPTIONS, "max_gap"),
+    options=(*TABLE_OPTIONS, "max_gap", "gaps"),
     folder=True,
 )
