@@ -71,6 +71,7 @@ nav:
       - Analysis:
           - how-to/analyse/report.md
           - how-to/analyse/analysis.md
+          - how-to/analyse/waits.md
           - how-to/analyse/captures.md
           - how-to/analyse/clusters.md
   - Concepts:
@@ -119,6 +120,7 @@ nav:
       - reference/stored-formats.md
       - reference/metrics.md
       - reference/tables.md
+      - reference/disruptions.md
       - reference/records.md
       - reference/messages.md
       - reference/api.md

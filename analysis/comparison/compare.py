@@ -1,7 +1,8 @@
 """Test whether groups of runs differ in their metrics.
 
 Groups with the same repetitions get a paired t-test, in which movement and workload cancel out. Other groups get
-Welch's test. Holm's correction covers all metrics of all comparisons that are made together.
+Welch's test. Holm's correction covers all metrics of all comparisons that are made together, and widens their
+intervals accordingly. A duration that is known only between two bounds gets the verdict that both support.
 """
 
 import math
@@ -15,9 +16,11 @@ from roamcast.analysis.comparison.confidence import (
     Difference,
     Estimate,
     Repetition,
+    between,
     difference,
     estimate,
     holm,
+    holm_confidences,
 )
 from roamcast.analysis.comparison.groups import (
     HASH_KEYS,
@@ -33,7 +36,7 @@ from roamcast.analysis.comparison.groups import (
 )
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS, following_keys
 from roamcast.analysis.comparison.row_metrics import require_metric
-from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, with_counters
+from roamcast.analysis.definitions.registry import BUILTIN_METRICS, Metric, bounds, with_counters
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io.catalog import FORMAT_KEY, STUDY_KEYS
 from roamcast.diagnostics import Diagnostic
@@ -199,19 +202,43 @@ def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]
         for metric in metrics:
             samples = left.values(metric.key), right.values(metric.key)
             if any(samples):
-                rows.append(metric_difference(metric, *samples, paired))
+                rows.append(_within_bounds(metric_difference(metric, *samples, paired), left, right, paired))
         comparisons.append(Comparison(left, right, paired, rows))
     return corrected(comparisons)
 
 
+def _within_bounds(row: MetricDifference, left: RunGroup, right: RunGroup, paired: bool) -> MetricDifference:
+    """Widen the difference of a duration to all that the two groups' bounds allow."""
+    left_min, left_max = _bounds(left, row.metric.key)
+    right_min, right_max = _bounds(right, row.metric.key)
+    if left_min == left_max and right_min == right_max:
+        return row
+    least = None if math.inf in left_max.values() else difference(left_max, right_min, paired)
+    most = None if math.inf in right_max.values() else difference(left_min, right_max, paired)
+    return row._replace(difference=between(row.difference, least, most))
+
+
+def _bounds(group: RunGroup, key: str) -> tuple[dict[Repetition, float], dict[Repetition, float]]:
+    """Return the lower and the upper bound of a metric, each by repetition."""
+    values = {name: group.values(name) for name in (key, f"{key}_min", f"{key}_max")}
+    least, most = {}, {}
+    for repetition in values[key]:
+        numbers = {name: own.get(repetition, math.nan) for name, own in values.items()}
+        least[repetition], most[repetition] = bounds(numbers, key)
+    return least, most
+
+
 def corrected(comparisons: Sequence[Comparison]) -> list[Comparison]:
     """Return the comparisons with Holm's correction for all their tests, which settles their verdicts."""
-    p_values = holm([row.difference.p for comparison in comparisons for row in comparison.rows])
+    p_values = [row.difference.p for comparison in comparisons for row in comparison.rows]
     test_count = sum(not math.isnan(p) for p in p_values)
-    adjusted = iter(p_values)
+    corrections = zip(holm(p_values), holm_confidences(p_values), strict=True)
     results = []
     for comparison in comparisons:
-        rows = [row._replace(p_holm=next(adjusted)) for row in comparison.rows]
+        rows = []
+        for row in comparison.rows:
+            p_holm, confidence = next(corrections)
+            rows.append(row._replace(difference=row.difference.at(confidence), p_holm=p_holm))
         results.append(replace(comparison, rows=rows, test_count=test_count))
     return results
 

@@ -56,6 +56,7 @@ _NUMERIC_TYPES = ("int64", "double", "bool")
 _FORMS = {"s": "seconds", "B": "bytes", "m": "length", "m/s": "speed"}  # by unit
 _PERCENTS = {"min": 0.0, "median": 50.0, "max": 100.0}
 _PERCENTILE = re.compile(r"p(\d\d?(?:\.\d+)?)")
+_ENDLESS = 1e100  # s; unlike inf, it survives interpolation
 STATISTICS = ("mean", "sum", "count", *_PERCENTS)
 
 
@@ -290,6 +291,22 @@ def summarize(values: np.ndarray | None, statistic: str | None) -> float:
     return float(np.percentile(values, percent))
 
 
+def _bounds(run: RunSummary, metric: RowMetric) -> dict[str, float]:
+    """Return the statistic of a duration's two bounds, as `registry.bounds` reads them. Other columns have none."""
+    columns = _numeric_columns(metric.table)
+    name = metric.column.name
+    if f"{name}_min" not in columns or metric.statistic == "count":
+        return {}
+    least, most = (read_values(run, metric._replace(column=columns[f"{name}_{end}"])) for end in ("min", "max"))
+    if least is None or most is None or np.isnan(least).all():
+        return {}
+    is_known = ~np.isnan(least)
+    upper = summarize(np.nan_to_num(most[is_known], nan=_ENDLESS), metric.statistic)
+    if upper > math.sqrt(_ENDLESS):  # It depends on a row without an end.
+        upper = math.nan
+    return {f"{metric.key}_min": summarize(least[is_known], metric.statistic), f"{metric.key}_max": upper}
+
+
 def with_row_metrics(runs: Runs, keys: Iterable[str]) -> tuple[list[RunSummary], list[Diagnostic]]:
     """Return the runs with the metrics of columns among `keys`, and notes about them. Raises AnalysisError."""
     metrics = [parse(key) for key in dict.fromkeys(keys) if is_row_metric(key)]
@@ -297,5 +314,7 @@ def with_row_metrics(runs: Runs, keys: Iterable[str]) -> tuple[list[RunSummary],
     extended = []
     for index, run in enumerate(runs):
         numbers = {one.metric.key: summarize(one.values[index], one.metric.statistic) for one in columns}
+        for metric in metrics:
+            numbers |= _bounds(run, metric)
         extended.append(replace(run, metrics={**run.metrics, **numbers}) if numbers else run)
     return extended, note_lacking(columns)

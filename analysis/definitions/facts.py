@@ -303,16 +303,22 @@ class Interruptions(NamedTuple):
 
     seconds: pd.Series  # of each interruption
     resolutions: pd.Series  # s; of each flow, the mean time between its events
+    shortest: pd.Series  # s; this and the next: the bounds of each interruption
+    longest: pd.Series  # inf if its flow never resumed
 
 
 class Budget(NamedTuple):
-    """The lost and held-up pairs by part."""
+    """The lost and held-up pairs by cause."""
 
-    parts: pd.DataFrame  # the table `budget`, indexed by `part`
+    parts: pd.DataFrame  # the table `budget`, indexed by `part`, with `avoidable_pairs` and `avoidable_delay`
 
     def value(self, part: str, column: str) -> float:
         """Return one number of the table, or NaN if the run cannot tell that part from others."""
         return float(self.parts[column][part])
+
+    def total(self, column: str) -> float:
+        """Return the sum of a column, or NaN without radio links, which alone tell what was avoidable."""
+        return math.nan if math.isnan(self.value("out_of_range", "lost_pairs")) else float(self.parts[column].sum())
 
 
 class Outages(NamedTuple):

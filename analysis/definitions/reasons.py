@@ -1,4 +1,4 @@
-"""The reasons of losses (loss_causes.py), the parts of the budget and the purposes of messages, with descriptions."""
+"""The causes of waits, the reasons of losses that refine them, and the purposes of messages, with descriptions."""
 
 from collections.abc import Collection
 from typing import TYPE_CHECKING
@@ -7,7 +7,7 @@ if TYPE_CHECKING:
     import pyarrow.compute as pc
 
 REASONS = {
-    "partitioned": "out of range: no path over space and time led from publisher to subscriber before the deadline",
+    "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
     "weak_link": "every path before the deadline needed a link that loses more than half of its frames",
     "no_end_to_end_path": "no radio path that the protocol can use connected the two at publication; "
     "delivery needed a host carrying the event, or a one-way link",
@@ -30,17 +30,33 @@ REASONS = {
 }
 # Only the ratio over all subscribers has pairs with this further reason, so it has no metric.
 SUBSCRIBER_DOWN = "subscriber_down"
-# The parts of the budget, which are the values of the outcomes' column `part`. disruptions/budget.py assigns them.
-PARTS = {
-    "unavoidable": "no radio path led to the subscriber in time",
+HELD_UP = 0.1  # s; a delivery that is slower than its flow's quickest by more than this was held up
+OUT_OF_RANGE = "out_of_range"
+# The causes of the pieces in `waits`, and so the parts of the budget. disruptions/pieces.py assigns them.
+CAUSES = {
+    OUT_OF_RANGE: "no radio path joined the publisher and the subscriber",
+    SUBSCRIBER_DOWN: "the subscriber's host was down",
     "detection": "a link or a host was gone, and whoever must repair that had not noticed yet",
-    "search": "the loss was noticed, and no new link or route was found yet",
-    "return": "a host had been down, and was not yet served again",
+    "search": "the break was noticed, and no new link or route was found yet",
+    "return": "a host was back, and was not yet served again",
     "routes": "the links were there, but the routes over them were missing or wrong",
     "congestion": "the channel or a queue was full",
     "radio": "frames were lost, or had to be repeated",
-    "carrying": "a path opened only after the publication, and nobody brought the event over it",
-    "unknown": "the records do not show the step",
+    "carrying": "a usable path opened only after the publication, and nobody brought the event over it",
+    "unknown": "the records do not show what the protocol was doing",
+}
+SEEN_FROM_OUTSIDE = (OUT_OF_RANGE, SUBSCRIBER_DOWN, "carrying")  # These need no record of the protocol's steps.
+# The other reasons leave the cause to the phases of the pair's disruption.
+CAUSE_OF_REASON = {
+    "partitioned": OUT_OF_RANGE,
+    SUBSCRIBER_DOWN: SUBSCRIBER_DOWN,
+    "no_end_to_end_path": "carrying",
+    "withheld": "return",
+    **dict.fromkeys(("link_broke", "node_down"), "detection"),
+    **dict.fromkeys(("tree_repair", "separate_trees"), "search"),
+    **dict.fromkeys(("stale_route", "not_forwarded", "selfish", "corrupted", "rejected"), "routes"),
+    **dict.fromkeys(("congestion", "overflow"), "congestion"),
+    **dict.fromkeys(("radio", "weak_link"), "radio"),
 }
 # What the messages of a disruption did. Each purpose has the columns PURPOSE_messages and PURPOSE_bytes.
 PURPOSES = {
@@ -67,6 +83,11 @@ def is_decided() -> pc.Expression:
 
     may_have_arrived = pc.coalesce(pc.field("detail").cast("string"), "") == MAYBE_DELIVERED[1]
     return ~pc.field("local") & ~may_have_arrived
+
+
+def reason_name(reason: str) -> str:
+    """Return a reason or a cause in words."""
+    return reason.replace("partitioned", OUT_OF_RANGE).replace("_", " ")
 
 
 def withheld_by(hosts: Collection[int]) -> tuple[str, str]:

@@ -6,7 +6,7 @@ docs/reference/metrics.md all use it. To add a metric, add a row here (docs/deve
 
 import difflib
 import math
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
@@ -53,7 +53,7 @@ from roamcast.analysis.definitions.facts import (
     percentile,
     share,
 )
-from roamcast.analysis.definitions.reasons import PARTS, REASONS
+from roamcast.analysis.definitions.reasons import CAUSES, OUT_OF_RANGE, REASONS, reason_name
 from roamcast.analysis.errors import AnalysisError
 from roamcast.migrations import metrics as earlier_metrics
 from roamcast.node.schema import messages, plugins, records
@@ -164,7 +164,7 @@ def _loss_metric(reason: str, description: str) -> Metric:
     return Metric(
         f"lost_{reason}",
         "Lost",
-        reason.replace("_", " "),
+        reason_name(reason),
         "count",
         LOWER,
         of(Lost, lambda f: f.reasons.get(reason, 0)),
@@ -177,12 +177,39 @@ def _loss_metric(reason: str, description: str) -> Metric:
 def _budget_metrics(part: str, description: str) -> list[Metric]:
     lost = of(Budget, lambda f: f.value(part, "lost_pairs"))
     delay = of(Budget, lambda f: f.value(part, "delay_seconds"))
-    better = NEITHER if part == "unavoidable" else LOWER
+    better = NEITHER if part == OUT_OF_RANGE else LOWER
+    name = part.replace("_", " ")
     return [
-        Metric(f"budget_lost_{part}", "Budget", f"{part}, lost", "count", better, lost, description, "some"),
-        Metric(f"budget_delay_{part}", "Budget", f"{part}, delay", "seconds", better, delay,
-               "summed over the pairs that it held up", "some"),
+        Metric(f"budget_lost_{part}", "Budget", f"{name}, lost", "count", better, lost, description, "some"),
+        Metric(f"budget_delay_{part}", "Budget", f"{name}, delay", "seconds", better, delay,
+               "the time that it took of the held-up pairs' waits, summed", "some"),
     ]  # fmt: skip
+
+
+def _duration_metrics(
+    key: str, label: str, function: Callable[[pd.Series, Interruptions], float], description: str, **options: Any
+) -> list[Metric]:
+    """Return a statistic of the interruptions' durations, and the same of their two `bounds`."""
+
+    def most(facts: Interruptions) -> float:
+        value = function(facts.longest, facts)
+        return value if value < math.inf else math.nan
+
+    observed = of(Interruptions, lambda f: function(f.seconds, f))
+    least = of(Interruptions, lambda f: function(f.shortest, f))
+    return [
+        Metric(key, "Interrupted", label, "seconds", LOWER, observed, description, compared=True, **options),
+        Metric(f"{key}_min", "Interrupted", f"{label}, at least", "seconds", LOWER, least,
+               "its lower bound", "never"),
+        Metric(f"{key}_max", "Interrupted", f"{label}, at most", "seconds", LOWER, of(Interruptions, most),
+               "its upper bound; null if that depends on a flow which never resumed", "never"),
+    ]  # fmt: skip
+
+
+def _quantile(seconds: pd.Series, share: float) -> float:
+    """Interpolate as pandas does, but let an infinite value count only where the result depends on it."""
+    highest = seconds.quantile(share, interpolation="higher")
+    return float(seconds.clip(upper=highest).quantile(share)) if highest < math.inf else math.nan
 
 
 def _family_metric(family: str, quantity: str, form: str, function: Callable[[Sent], float]) -> Metric:
@@ -274,8 +301,8 @@ METRICS: list[Metric] = [
            of(Returns, lambda f: f.wait_median), "median time from a host's restart to its first event",
            shown="known", compared=True),
     Metric("return_wait_p95", "Churn", "wait after a return, 95th perc.", "seconds", LOWER,
-           of(Returns, lambda f: f.wait_p95), "the same time, at this percentile", shown="known", compared=True,
-           plain=True),
+           of(Returns, lambda f: f.wait_p95), "95th percentile of the time from a restart to the first event",
+           shown="known", compared=True, plain=True),
     Metric("return_ratio", "Churn", "ratio after a return", "share", HIGHER,
            of(Returns, lambda f: share(f.first_delivered, f.first_pairs)),
            "of the events published in a host's first second back", shown="known", compared=True),
@@ -283,32 +310,36 @@ METRICS: list[Metric] = [
            of(AllDelays, lambda f: percentile(f.latency, 50)), "includes subscribers whose host was down",
            shown="known", compared=True),
     *(Metric(f"latency_all_p{percent}", "Churn", f"latency, all pairs, {percent}th perc.", "seconds", LOWER,
-             of(AllDelays, partial(_latency, percent)), "the same time, at this percentile", shown="known",
+             of(AllDelays, partial(_latency, percent)),
+             f"{percent}th percentile of the latency, including subscribers whose host was down", shown="known",
              compared=True, plain=True) for percent in (95, 99)),
 
     Metric("interruptions", "Interrupted", "interruptions", "count", LOWER,
            of(Interruptions, lambda f: len(f.seconds)),
            "times a flow's events were lost or held up although a radio path existed", shown="known", compared=True),
-    Metric("interruption_median", "Interrupted", "interruption, median", "seconds", LOWER,
-           of(Interruptions, lambda f: float(f.seconds.median())), "from the first such event until the next delivery",
-           shown="known", compared=True),
-    Metric("interruption_p95", "Interrupted", "interruption, 95th perc.", "seconds", LOWER,
-           of(Interruptions, lambda f: float(f.seconds.quantile(0.95))), "the same time, at this percentile",
-           shown="known", compared=True, plain=True),
-    Metric("interruption_worst", "Interrupted", "interruption, longest", "seconds", LOWER,
-           of(Interruptions, lambda f: max(f.seconds, default=0.0)), "0 if no event was lost or held up",
-           shown="some", compared=True, plain=True),
-    Metric("interruption_time", "Interrupted", "interrupted, per flow", "seconds", LOWER,
-           of(Interruptions, lambda f: float(f.seconds.sum()) / len(f.resolutions)),
-           "the sum of a flow's interruptions, on average", shown="known", compared=True),
+    *_duration_metrics("interruption_median", "interruption, median", lambda seconds, _: _quantile(seconds, 0.5),
+                       "from the first such event until the next delivery", shown="known"),
+    *_duration_metrics("interruption_p95", "interruption, 95th perc.", lambda seconds, _: _quantile(seconds, 0.95),
+                       "the 95th percentile of the interruptions' durations", shown="known", plain=True),
+    *_duration_metrics("interruption_worst", "interruption, longest", lambda seconds, _: max(seconds, default=0.0),
+                       "0 if no event was lost or held up", shown="some", plain=True),
+    *_duration_metrics("interruption_time", "interrupted, per flow",
+                       lambda seconds, f: float(seconds.sum()) / len(f.resolutions),
+                       "the sum of a flow's interruptions, on average", shown="known"),
     Metric("interruption_resolution", "Interrupted", "resolution", "seconds", NEITHER,
            of(Interruptions, lambda f: float(f.resolutions.dropna().median())),
-           "time between a flow's events; a shorter break may be missed, or seem that long", shown="known"),
+           "time between a flow's events; a shorter break may be missed", shown="known"),
 
     Metric("avoidable_losses", "Budget", "avoidable losses", "count", LOWER,
-           of(Budget, lambda f: float(f.parts["lost_pairs"].sum()) - f.value("unavoidable", "lost_pairs")),
+           of(Budget, lambda f: f.total("avoidable_pairs")),
            "lost pairs within the bound, also at hosts that were down", shown="known", compared=True),
-    *(metric for part, description in PARTS.items() for metric in _budget_metrics(part, description)),
+    Metric("budget_lost_unavoidable", "Budget", "unavoidable losses", "count", NEITHER,
+           of(Budget, lambda f: f.total("lost_pairs") - f.total("avoidable_pairs")),
+           "the other lost pairs, of any cause", shown="never"),
+    Metric("budget_delay_unavoidable", "Budget", "unavoidable delay", "seconds", NEITHER,
+           of(Budget, lambda f: round(f.total("delay_seconds") - f.total("avoidable_delay"), 6)),
+           "the time that held-up pairs waited for their bound, of any cause", shown="never"),
+    *(metric for part, description in CAUSES.items() for metric in _budget_metrics(part, description)),
 
     Metric("disruptions", "Disruptions", "disruptions", "count", NEITHER, of(Disruptions, lambda f: len(f.rows)),
            "times a tree link, a route, a client's broker or a host was lost, or the network split", shown="known",
@@ -316,6 +347,12 @@ METRICS: list[Metric] = [
     Metric("disruption_worst", "Disruptions", "longest", "seconds", LOWER,
            of(Disruptions, lambda f: float(f.rows["protocol_seconds"].max())),
            "the protocol's time, without downtime and partitions", shown="known"),
+    Metric("disruption_worst_min", "Disruptions", "longest, at least", "seconds", LOWER,
+           of(Disruptions, lambda f: float(f.rows["protocol_seconds_min"].max())), "its lower bound", shown="never"),
+    Metric("disruption_worst_max", "Disruptions", "longest, at most", "seconds", LOWER,
+           of(Disruptions, lambda f: float(f.rows.dropna(subset="protocol_seconds")["protocol_seconds_max"]
+                                           .max(skipna=False))),
+           "its upper bound; null if the protocol never finished with one", shown="never"),
     Metric("reconciled_median", "Disruptions", "routes right again, median", "seconds", LOWER,
            of(Disruptions, lambda f: f.median_wait("joined", "reconciled")),
            "time from the join until no route was missing", shown="known", compared=True),
@@ -336,11 +373,11 @@ METRICS: list[Metric] = [
            "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
            plain=True),
     Metric("latency_p95", "Latency", "95th percentile", "seconds", LOWER,
-           of(Delivered, lambda f: percentile(f.latency, 95)), "the same time, at this percentile", compared=True,
-           plain=True),
+           of(Delivered, lambda f: percentile(f.latency, 95)),
+           "95th percentile of the time from publication to delivery", compared=True, plain=True),
     Metric("latency_p99", "Latency", "99th percentile", "seconds", LOWER,
-           of(Delivered, lambda f: percentile(f.latency, 99)), "the same time, at this percentile", compared=True,
-           plain=True),
+           of(Delivered, lambda f: percentile(f.latency, 99)),
+           "99th percentile of the time from publication to delivery", compared=True, plain=True),
     Metric("jitter", "Latency", "jitter", "seconds", LOWER, of(Flows, lambda f: f.jitter),
            "mean change in delay between consecutive deliveries from one host to one client", compared=True,
            plain=True),
@@ -506,8 +543,8 @@ METRICS: list[Metric] = [
            of(Recovery, lambda f: float(f.events["seconds"].median())),
            "time from noticing a missing event to receiving it", shown="known", plain=True),
     Metric("recovered_p95", "Recovery", "95th percentile", "seconds", LOWER,
-           of(Recovery, lambda f: float(f.events["seconds"].quantile(0.95))), "the same time, at this percentile",
-           shown="known", plain=True),
+           of(Recovery, lambda f: float(f.events["seconds"].quantile(0.95))),
+           "95th percentile of the time to recover an event", shown="known", plain=True),
     Metric("recovery_share", "Recovery", "share of all bytes", "share", LOWER,
            of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
            "backfill with its copies, gossip, requests and answers", shown="known"),
@@ -524,8 +561,8 @@ METRICS: list[Metric] = [
            of(Tree, lambda f: percentile(f.seeking, 50)), "time from noticing the loss to joining", shown="known",
            compared=True),
     Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
-           of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
-           compared=True, plain=True),
+           of(Tree, lambda f: percentile(f.seeking, 95)), "95th percentile of the time from noticing to joining",
+           shown="known", compared=True, plain=True),
     Metric("outage_count", "Tree", "outages", "count", NEITHER,
            of(Outages, lambda f: f.counted), "disruptions that split the tree while a radio path joined its parts",
            shown="known", compared=True),
@@ -537,7 +574,7 @@ METRICS: list[Metric] = [
     Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Outages, lambda f: f.median),
            "time for which the tree was split although a radio path existed", shown="known", compared=True),
     Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Outages, lambda f: f.p95),
-           "the same time, at this percentile", shown="known", compared=True, plain=True),
+           "95th percentile of the time for which the tree was split", shown="known", compared=True, plain=True),
     Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Outages, lambda f: f.worst),
            "including waits that were cut short", shown="known"),
     Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
@@ -690,7 +727,7 @@ def find_metric(key: str) -> Metric | None:
     formula = of(Counters, lambda f: f.totals[name])
     description = "counted by a part, on all hosts"
     return Metric(
-        key, "Counters", name.replace("_", " "), "number", NEITHER, formula, description, compared=True, plain=True
+        key, "Counters", name.replace("_", " "), "count", NEITHER, formula, description, compared=True, plain=True
     )
 
 
@@ -712,6 +749,19 @@ def _earlier_metric(key: str) -> Metric | None:
         compared=False,
         by_seed=False,
     )
+
+
+def bounds(numbers: Mapping[str, float], key: str) -> tuple[float, float]:
+    """Return the least and the most that a run's metric can truly be. Only durations have bounds besides their value.
+
+    The upper one may be inf. Both are NaN if the run lacks the metric.
+    """
+    value = numbers.get(key, math.nan)
+    least = numbers.get(f"{key}_min", math.nan)
+    most = numbers.get(f"{key}_max", math.nan)
+    if math.isnan(least):
+        return value, value
+    return least, math.inf if math.isnan(most) else most
 
 
 def require_metric(key: str) -> Metric:

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pandas as pd
 
+from roamcast.analysis.definitions.reasons import HELD_UP
+
 if TYPE_CHECKING:
     from roamcast.analysis.io.ingest import RecordSummary
 
@@ -44,6 +46,7 @@ class Congestion(NamedTuple):
 
     radios: Periods  # the transmit queue overflowed, or frames waited for a busy channel
     nodes: Periods  # events waited long in the node's send queues
+    queues: Periods = Periods([], 1.0)  # they waited there for long enough to be held up
 
 
 def find_congestion(records: RecordSummary, traffic_interval: float) -> Congestion:
@@ -54,6 +57,7 @@ def find_congestion(records: RecordSummary, traffic_interval: float) -> Congesti
     busy = load[load["load_max"] >= MIN_LOAD].rename(columns={"congested": "host"})
     radios = [busy.explode("host").dropna(subset="host")]
     nodes = []
+    queues = []
     if len(load) and len(overflows):
         radios.append(overflows)
     if len(queueing):
@@ -61,4 +65,7 @@ def find_congestion(records: RecordSummary, traffic_interval: float) -> Congesti
         dropped = queueing["dropped"] > 0
         backlogged = (delay >= MIN_NODE_DELAY) | (dropped & (delay >= MIN_NODE_DELAY_WITH_DROPS))
         nodes.append(queueing[backlogged].rename(columns={"node": "host"}))
-    return Congestion(Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval))
+        queues.append(queueing[backlogged | (delay >= HELD_UP)].rename(columns={"node": "host"}))
+    return Congestion(
+        Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval), Periods(queues, traffic_interval)
+    )

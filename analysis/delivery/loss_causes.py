@@ -375,7 +375,7 @@ class LossClassifier:
         if any(dropped_for == "congestion" for _, dropped_for in drops):
             return DROPS["congestion"]
         hosts = senders | receivers or self._evidence.forest.fragments(self._event.source, host, start)
-        radios, nodes = self._evidence.congestion
+        radios, nodes, _ = self._evidence.congestion
         if radios.overlap(hosts, start, end):
             return "congestion", f"the channel was full: {detail}"
         # A node's queue also grows behind a dead link, so it is no evidence about the tree.

@@ -310,7 +310,7 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     }
     for name, values in circumstances.items():
         columns[name] = pa.array(values, from_pandas=True)  # NaN becomes null
-    for name in ("disruption", "part", "held_up"):  # see disruptions/costs.py
+    for name in ("disruption", "part", "held_up"):  # see disruptions/account.py
         columns[name] = pa.nulls(len(rows), OUTCOMES.field(name).type)
     columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)

@@ -1,7 +1,7 @@
 """Finds the disruptions of those waits whose hosts no episode parted. All times are in s.
 
 Such a pair met a route that had broken although other paths existed, or one that was not yet back after a join.
-Like pairs.py, this shows coincidence in time, unless the event was sent over the broken link itself.
+This shows coincidence in time, unless the event was sent over the broken link itself.
 """
 
 import math
@@ -33,7 +33,7 @@ MAX_SUSPECTS = 100  # breaks that are tested for one pair
 # A lost route can have these reasons. A pair that was held up has none.
 _SYMPTOMS = {
     *(None, "link_broke", "node_down", "not_forwarded", "stale_route", "tree_repair", "separate_trees"),
-    *("late", "handoff", "withheld", "subscriber_down", "unknown"),
+    *("late", "handoff", "withheld", "unknown"),
 }
 _TIME = attrgetter("t")
 
@@ -55,7 +55,7 @@ class _Join(NamedTuple):
 
 
 class RouteFinder:
-    """Gives waits their `episode`. New episodes, of the kind `route`, are collected in `found`."""
+    """Gives waits their `episode`. An event is `in_flight` for this long after it was due."""
 
     def __init__(
         self,
@@ -64,12 +64,14 @@ class RouteFinder:
         state: NetworkState,
         off_tree: BroadcastTimes,
         in_flight: float,
+        tables: RunTables,
     ) -> None:
-        self.found: dict[_Break, Episode] = {}
+        self.in_flight = in_flight
+        self._found: dict[_Break, Episode] = {}
+        self._tables = tables
         self._contacts = contacts
         self._state = state
         self._off_tree = off_tree
-        self._in_flight = in_flight
         self._by_start = {(one.broke, one.host): one for one in episodes if one.kind != "client"}
         self._hops_from = lru_cache(4096)(self._search)
         self._unicasts: defaultdict[str, list[_Break]] = defaultdict(list)
@@ -78,16 +80,17 @@ class RouteFinder:
             self._joins += [_Join(gap.closed, episode, gap.joined_parts) for gap in episode.gaps if gap.new_link]
         self._joins.sort(key=_TIME)
 
-    def explain(self, waits: Sequence[Wait], tables: RunTables) -> None:
-        """Find the episodes of the avoidable waits that have none. Raises OSError."""
+    def explain(self, waits: Sequence[Wait]) -> list[Episode]:
+        """Find the episodes of the avoidable waits that have none. Return the new ones. Raises OSError."""
         routed = list(filter(self._is_routed, waits))
         served = {wait.last_event for wait in routed if wait.last_served > -math.inf}
-        self._unicasts = _unicasts({wait.event for wait in routed} | served, tables)
+        self._unicasts = _unicasts({wait.event for wait in routed} | served, self._tables)
         previous = None
         for wait in waits:
             if wait.is_avoidable and wait.episode is None:
                 wait.episode = self._episode_of(wait, previous)
             previous = wait
+        return [self._found[broken] for broken in sorted(self._found)]
 
     def _is_routed(self, wait: Wait) -> bool:
         """Return whether the pair may have met a broken route. On the tree, each broken link is an episode already."""
@@ -97,9 +100,9 @@ class RouteFinder:
         return self._off_tree.overlap_any(hosts, wait.published, wait.until)
 
     def _episode_of(self, wait: Wait, previous: Wait | None) -> Episode | None:
-        """Apply the five rules of docs/concepts/disruptions.md, "What an episode cost"."""
+        """Apply the five rules of docs/reference/disruptions.md, "Broken routes"."""
         if wait.reason == "radio":  # A host that has just returned also misses frames that nobody repeats for it.
-            join = self._last_join(wait, max(wait.last_served, wait.due - 2 * self._in_flight))
+            join = self._last_join(wait, max(wait.last_served, wait.due - 2 * self.in_flight))
             if join and join.episode.is_return_of(wait.source, wait.node):
                 return join.episode
         if wait.reason not in _SYMPTOMS:
@@ -110,7 +113,7 @@ class RouteFinder:
         if previous and previous.episode and previous.flow == wait.flow and wait.published <= previous.until:  # [2]
             return previous.episode
 
-        memory = self._in_flight  # A mere delay has many causes.
+        memory = self.in_flight  # A mere delay has many causes.
         if not wait.in_time:
             memory *= MEMORY
         since = max(wait.last_served, wait.due - memory)
@@ -124,7 +127,7 @@ class RouteFinder:
         if is_routed and last_route and wait.reason == "not_forwarded":  # [4] The protocol gave up a route that worked.
             host = wait.source if math.isnan(wait.near) else int(wait.near)
             closed = _Break(wait.due, host, wait.node)
-            return self.found.setdefault(closed, Episode("route", "closed", *closed))
+            return self._found.setdefault(closed, Episode("route", "closed", *closed, without_tree=True))
         if join:  # [5]
             return join.episode
         return None
@@ -156,7 +159,7 @@ class RouteFinder:
 
         Where no unicasts show the flow's last route, any shortest path stands in for it.
         """
-        until = min(wait.due + self._in_flight, wait.until)
+        until = min(wait.due + self.in_flight, wait.until)
         first = bisect_right(self._breaks, since, key=_TIME)
         middle = bisect_right(self._breaks, wait.due, key=_TIME)
         last = bisect_right(self._breaks, until, key=_TIME)
@@ -185,7 +188,7 @@ class RouteFinder:
         """Return the episode that began with this break, such as a host's crash, or else a new one."""
         t, i, j = broken
         known = self._by_start.get((t, i)) or self._by_start.get((t, j))
-        return known or self.found.setdefault(broken, Episode("route", "radio", t, i, j))
+        return known or self._found.setdefault(broken, Episode("route", "radio", t, i, j, without_tree=True))
 
     @cached_property
     def _breaks(self) -> list[_Break]:

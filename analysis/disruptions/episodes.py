@@ -5,6 +5,7 @@ thus divides all hosts into two sides. An episode lasts until its last gap has c
 """
 
 import math
+from bisect import bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import filterfalse
@@ -43,6 +44,9 @@ class Gap:
         """Whether a radio contact crosses the gap now."""
         return len(self.path_changes) % 2 == 1
 
+    def had_path(self, t: float) -> bool:
+        return bisect_right(self.path_changes, t) % 2 == 1
+
 
 @dataclass(eq=False)
 class Episode:
@@ -56,10 +60,20 @@ class Episode:
     links: list[str] = field(default_factory=list)
     gaps: list[Gap] = field(default_factory=list)
     restarted: float = math.nan
+    search_began: float = math.inf  # It ends the detection.
+    without_tree: bool = False  # Mere contacts stood in for service links, so no record shows its phases.
     id: str = ""  # given once all episodes are known
+
+    @property
+    def closed(self) -> float:
+        """When its last gap closed, or inf."""
+        return max((gap.closed for gap in self.gaps), default=self.broke)
 
     def gaps_by_end(self) -> list[Gap]:
         return sorted(self.gaps, key=lambda gap: gap.closed)
+
+    def is_fall_of(self, host: int) -> bool:
+        return self.kind == "host" and self.host == host
 
     def is_return_of(self, publisher: int, subscriber: int) -> bool:
         """Return whether the episode is the absence of one of a pair's own hosts."""

@@ -2,110 +2,81 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import pandas as pd
 
-from roamcast.analysis.disruptions.costs import Costs
+from roamcast.analysis.disruptions import sums
+from roamcast.analysis.disruptions.account import Account
 from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, earliest, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
+from roamcast.analysis.disruptions.pieces import Piece
 from roamcast.analysis.disruptions.routes import Watch
-from roamcast.analysis.disruptions.waits import Wait
 from roamcast.analysis.io.run import Run
-from roamcast.analysis.network.modes import BroadcastTimes
+from roamcast.analysis.io.schema import arrow_schema
 
 type Row = dict[str, Any]
-_COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]
 _HOST_COLUMNS = ("host", "peer", "new_host", "new_peer")
-_NUMBER_COLUMNS = (
-    *("bypassed", "restarted", "joined", "reconciled", "cleaned", "resumed", "avoidable_pairs", "avoidable_delay"),
-    *("no_path_seconds", "protocol_seconds", "outage_seconds", "detection_seconds", "search_seconds"),
-    *("bypass_seconds", "down_seconds", "return_seconds"),
-)
-# A row has these values unless a step below knows better.
-_UNKNOWN: Row = {**dict.fromkeys(_HOST_COLUMNS), **dict.fromkeys(_NUMBER_COLUMNS, math.nan), "reunited": False}
-_NO_GAP = Gap(0, lost_link=None, owner=None, sides=[])  # A broken route has none, so its outcome starts as "open".
 
 
 def build_table(
-    run: Run,
-    costs: Costs,
-    watches: Mapping[Gap, Watch],
-    reactions: Reactions,
-    deliveries: Deliveries,
-    off_tree: BroadcastTimes,
+    run: Run, account: Account, watches: Mapping[Gap, Watch], reactions: Reactions, deliveries: Deliveries
 ) -> pd.DataFrame:
     """Return the table without its traffic.
 
     The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
-    The column `without_tree` marks the rows whose phases and messages no record shows, and `search_began` ends the
-    detection.
+    The column `without_tree` marks the rows whose phases and messages no record shows.
     """
-    avoidable = defaultdict(list)
-    for wait in costs.waits.pairs:
-        if wait.is_avoidable:
-            avoidable[wait.episode].append(wait)
+    by_episode = defaultdict(list)
+    for piece in account.pieces:
+        if piece.avoidable:
+            by_episode[piece.episode].append(piece)
     rows = []
-    for episode in costs.episodes:
-        waits = avoidable[episode]
+    for episode in account.episodes:
+        pieces = by_episode[episode]
+        stalled = [piece for piece in pieces if piece.interruption]
         gaps = episode.gaps_by_end()
-        last = gaps[-1] if gaps else _NO_GAP
-        end = min(last.closed, run.ended)
+        end = min(episode.closed, run.ended)
         if episode.kind == "route":
-            end = _end_of(waits)
-
-        row: Row = _UNKNOWN | _break_columns(episode, waits)
-        for name in _COUNTS:
-            row[name] = costs.counts[episode][name]
-        row |= _join_columns(last, watches)
-        row |= _tree_columns(episode, gaps)
-        row |= _reaction_columns(episode, last, end, reactions)
-        if waits:
-            row["resumed"] = _resumption(waits)
-        else:
+            end = max(piece.ended for piece in stalled) if stalled else episode.broke
+        row = _break_columns(episode, pieces) | _tree_columns(episode, gaps)
+        if gaps:
+            row |= _join_columns(gaps[-1], watches)
+        row["noticed"] = reactions.noticed(episode, end)
+        row["resumed"] = _resumption(stalled)
+        if not stalled or row["resumed"] < row.get("joined", -math.inf):
             row["resumed"] = _first_delivery(gaps, deliveries)
-        if episode.kind == "route" and not math.isnan(row["resumed"]):
+        row["outcome"] = reactions.outcome(episode, is_noticed=not math.isnan(row["noticed"]))
+        if row["outcome"] == "exchange":
+            row["cause"] = "exchange"
+        elif episode.kind == "route" and not (stalled and math.isnan(row["resumed"])):
             row["outcome"] = "rerouted"
         row["seconds"] = round(end - episode.broke, 6)
-        row["without_tree"] = _is_without_tree(episode, off_tree)
         if run.radio_known:
-            row |= _path_columns(episode, row, waits, end)
-            row["avoidable_pairs"] = sum(not wait.in_time for wait in waits)
-            row["avoidable_delay"] = round(sum(wait.avoidable_delay for wait in waits), 6)
+            row |= _path_columns(episode, row["outcome"], stalled, end)
         rows.append(row)
 
-    frame = pd.DataFrame(rows).astype(dict.fromkeys(_HOST_COLUMNS, "Int64"))
+    names = [*arrow_schema("disruptions").names, "reunited", "without_tree"]
+    frame = pd.DataFrame(rows, columns=names).astype(dict.fromkeys(_HOST_COLUMNS, "Int64"))
+    costs = sums.costs(account.waits, "disruption").reindex(frame["id"], fill_value=0).reset_index()
+    frame[sums.COUNTS] = costs[sums.COUNTS]
+    if run.radio_known:
+        frame[["avoidable_pairs", "avoidable_delay"]] = costs[["avoidable_pairs", "avoidable_delay"]]
     window_start, window_end = run.window
     overlaps_window = (frame["broke"] < window_end) & (frame["broke"] + frame["seconds"] >= window_start)
-    frame["in_window"] = overlaps_window | frame[_COUNTS].any(axis=1)
+    frame["in_window"] = overlaps_window | frame["id"].isin(account.waits["disruption"].dropna().unique())
     return frame
 
 
-def _break_columns(episode: Episode, waits: Sequence[Wait]) -> Row:
+def _break_columns(episode: Episode, pieces: Sequence[Piece]) -> Row:
     cut_off = 0
     for gap in episode.gaps:
         cut_off |= gap.cut_off
-    return {
-        "id": episode.id,
-        "kind": episode.kind,
-        "cause": episode.cause,
-        "host": episode.host,
-        "peer": episode.peer,
-        "cut_off": list(members(cut_off)) or sorted({wait.node for wait in waits}),
-        "links": episode.links,
-        "broke": episode.broke,
-        "restarted": episode.restarted,
-    }
-
-
-def _reaction_columns(episode: Episode, last: Gap, end: float, reactions: Reactions) -> Row:
-    columns: Row = {"noticed": reactions.noticed(episode, end), "search_began": reactions.search_began(episode, end)}
-    columns["outcome"] = reactions.outcome(episode, last, is_noticed=not math.isnan(columns["noticed"]))
-    if columns["outcome"] == "exchange":
-        columns["cause"] = "exchange"
-    return columns
+    names = ("id", "kind", "cause", "host", "peer", "links", "broke", "restarted", "without_tree")
+    columns = {name: getattr(episode, name) for name in names}
+    return columns | {"cut_off": list(members(cut_off)) or sorted({piece.wait.node for piece in pieces})}
 
 
 def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
@@ -126,7 +97,7 @@ def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
 def _tree_columns(episode: Episode, gaps: Sequence[Gap]) -> Row:
     """Describe how the brokers' parts were joined. `gaps` are in the order of their ends."""
     new_links = [gap.new_link.id for gap in gaps if gap.new_link and gap.new_link.id]
-    columns: Row = {"new_links": list(dict.fromkeys(new_links))}
+    columns: Row = {"new_links": list(dict.fromkeys(new_links)), "reunited": False}
     between_parts = [gap for gap in gaps if gap.lost_link]
     if episode.kind == "host" and between_parts and between_parts[-1].new_link:
         columns["bypassed"] = between_parts[-1].closed
@@ -144,105 +115,76 @@ def _first_delivery(gaps: Sequence[Gap], deliveries: Deliveries) -> float:
     return math.nan
 
 
-def _resumption(waits: Sequence[Wait]) -> float:
-    """Return the first delivery (s) in these pairs' flows since the last of the pairs was due, or NaN."""
-    last_due = max(wait.due for wait in waits)
-    return min((wait.resumed for wait in waits if last_due <= wait.resumed < math.inf), default=math.nan)
+def _resumption(pieces: Iterable[Piece]) -> float:
+    """Return when (s) the last of these pieces' flows had resumed, or NaN if one never did."""
+    resumed = max((piece.wait.resumed for piece in pieces), default=math.inf)
+    return resumed if resumed < math.inf else math.nan
 
 
-def _end_of(waits: Sequence[Wait]) -> float:
-    """Return when (s) service resumed for these pairs, or else when the last stopped waiting."""
-    waited_until = max(wait.until for wait in waits)
-    return earliest(_resumption(waits), waited_until)
-
-
-def _interrupted(waits: Sequence[Wait], since: float | None) -> list[Span]:
-    """Return the times in which these pairs waited with a radio path, until service resumed.
-
-    If a path had existed `since` an earlier time (s), the time from then until a flow's first wait counts too, unless
-    the flow was served meanwhile.
-    """
-    spans = []
-    first_waits = []  # of the flows that were not served since
-    for wait in waits:
-        spans += wait.interrupted
-        if wait.interrupted and since is not None and wait.last_served < since:
-            first_waits.append(wait.interrupted[0][0])
-    if not spans:
-        return []
-    if since is not None:
-        spans.append((since, min(first_waits, default=since)))
-    end = _end_of(waits)
-    return [(start, min(stop, end)) for start, stop in spans if start < end]
-
-
-def _is_without_tree(episode: Episode, off_tree: BroadcastTimes) -> bool:
-    """Return whether mere contacts stood in for service links. Only the pairs then show what the protocol took."""
-    if episode.kind in ("link", "client"):
-        return False
-    if episode.kind == "route" or any(gap.new_link and gap.new_link.kind == "partition" for gap in episode.gaps):
-        return True
-    return episode.host is not None and off_tree.overlap(episode.host, episode.broke, episode.broke)
-
-
-def _path_columns(episode: Episode, row: Row, waits: Sequence[Wait], end: float) -> Row:
+def _path_columns(episode: Episode, outcome: str, stalled: Sequence[Piece], end: float) -> Row:
     """Divide the seconds between physics and the protocol's phases. The last gap or wait ended at `end` (s)."""
     broke = episode.broke
-    has_tree = not row["without_tree"]
-    columns: Row = {}
-    relayed = []  # the waits of other hosts' flows before the end
-    afterwards = []  # those that the episode still caused after it
-    for wait in waits:
-        is_own = episode.is_return_of(wait.source, wait.node)
-        if wait.due < end and not is_own:
-            relayed.append(wait)
-        elif wait.due >= end and (is_own or not has_tree):
-            afterwards.append(wait)
+    has_tree = not episode.without_tree
+    own = [piece for piece in stalled if episode.is_return_of(piece.wait.source, piece.wait.node)]
+    relayed = [piece for piece in stalled if not episode.is_return_of(piece.wait.source, piece.wait.node)]
 
-    # The protocol's time is that in which service was cut although a path existed.
-    if episode.kind == "route":
-        cut = []
-        with_path = _interrupted(waits, since=broke)
-    else:
-        cut = [(broke, end)]
-        with_path = times_with_path(episode.gaps, end)
-    if episode.kind == "host" and relayed and not has_tree:
-        has_parted = any(gap.lost_link for gap in episode.gaps)
-        with_path += _interrupted(relayed, since=None if has_parted else broke)
-        columns["bypassed"] = _resumption(relayed)
-    with_path += _interrupted(afterwards, since=end)
-    served = end
-    for _, stop in with_path:
-        served = max(served, stop)
+    # The protocol's time is that in which service was cut although a path existed. The records show it on a tree,
+    # until the join. For the rest, only the pieces do.
+    recorded = times_with_path(episode.gaps, end)
+    shown = [piece for piece in own if piece.ended > end] if has_tree else stalled
+    with_path = [*recorded, *(_span(piece, broke) for piece in shown)]
+    served = max([end, *(stop for _, stop in with_path)])
     protocol = covered(with_path, broke, served)
-    columns["seconds"] = round(served - broke, 6)
-    if has_tree or waits or protocol:
+    cut = [(broke, end)] if episode.gaps else []
+    columns: Row = {"seconds": round(served - broke, 6)}
+    columns["no_path_seconds"] = _rest(covered([*cut, *with_path], broke, served), protocol)
+    if has_tree or shown or protocol:
         columns["protocol_seconds"] = protocol
-
-    # Traffic may flow before and between the waits. That time belongs neither to physics nor to the protocol.
-    waited = [(wait.published, wait.until) for wait in waits]
-    stopped = covered([*cut, *with_path, *waited], broke, served)
-    columns["no_path_seconds"] = _rest(stopped, protocol)
+        columns |= _bounds(episode, recorded, shown)
 
     # The phases divide the protocol's time.
     restarted = earliest(episode.restarted, served)
     before_restart = covered(with_path, broke, restarted)
     if has_tree:
-        search_began = broke if episode.kind == "startup" else earliest(row["search_began"], restarted)
-        columns["detection_seconds"] = covered(with_path, broke, search_began)
+        columns["detection_seconds"] = covered(with_path, broke, min(episode.search_began, restarted))
         columns["search_seconds"] = round(before_restart - columns["detection_seconds"], 6)
     if episode.kind == "host":
         columns["down_seconds"] = _rest(restarted - broke, before_restart)
+        if relayed and not has_tree:
+            columns["bypassed"] = _resumption(relayed)
         if has_tree or relayed:
             columns["bypass_seconds"] = before_restart
-        if (has_tree or afterwards) and not math.isnan(episode.restarted):
+        if (has_tree or protocol > before_restart) and not math.isnan(episode.restarted):
             columns["return_seconds"] = round(protocol - before_restart, 6)
 
-    split_with_path = times_with_path(_splits_of_tree(episode.gaps), end)
-    outage = covered(split_with_path, broke, end)
-    if outage and row["outcome"] not in ("contact", "exchange"):
+    outage = covered(times_with_path(_splits_of_tree(episode.gaps), end), broke, end)
+    if outage and outcome not in ("contact", "exchange"):
         columns["outage_seconds"] = outage
     return columns
+
+
+def _span(piece: Piece, broke: float) -> Span:
+    """A piece reaches back to the break or to the opening of its path, unless its flow was served since."""
+    assert piece.path is not None
+    since = min(max(broke, piece.path[0]), piece.began)
+    return since if piece.wait.last_served < since else piece.began, piece.ended
+
+
+def _bounds(episode: Episode, recorded: Sequence[Span], pieces: Sequence[Piece]) -> Row:
+    """Return the least and the most that the protocol can have taken (s). The latter is NaN if it never finished."""
+    certain: dict[int | None, Span] = {}
+    possible = list(recorded)
+    for piece in pieces:
+        began, until = certain.get(piece.interruption, (piece.began, piece.earliest_end))
+        certain[piece.interruption] = min(began, piece.began), max(until, piece.earliest_end)
+        start, _ = _span(piece, episode.broke)
+        possible.append((min(start, piece.earliest_start), piece.latest_end))
+    is_unfinished = any(gap.has_path and math.isinf(gap.closed) for gap in episode.gaps)
+    most = math.nan
+    if not is_unfinished and not any(math.isnan(stop) for _, stop in possible):
+        most = covered(possible, episode.broke, math.inf)
+    least = covered([*recorded, *certain.values()], episode.broke, math.inf)
+    return {"protocol_seconds_min": least, "protocol_seconds_max": most}
 
 
 def _rest(whole: float, part: float) -> float:

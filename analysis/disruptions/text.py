@@ -1,9 +1,10 @@
 """A row of the table `disruptions` in words."""
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+MAX_NAMED = 3  # hosts in a phrase
 # By `kind`, or by `cause` where that tells more.
 _BREAKS = {
     "startup": "the network started up",
@@ -17,7 +18,7 @@ _BREAKS = {
     "radio": "the tree link between {host} and {peer} broke",
 }
 OUTCOMES = {
-    "formed": "all hosts had joined",
+    "formed": "the hosts in range had joined",
     "repair": "a repair",
     "merge": "a merge of two trees",
     "exchange": "a planned exchange",
@@ -45,9 +46,19 @@ def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
     return row["avoidable_pairs"], row["avoidable_delay"]
 
 
+def name_hosts(hosts: Sequence[int], names: Mapping[int, str]) -> str:
+    """Return a phrase such as "host fay", "hosts 3 and 5" or "hosts 1, 2, 3 and 4 others"."""
+    *first, last = [str(names.get(host, host)) for host in hosts]
+    if len(first) > MAX_NAMED:
+        first, last = first[:MAX_NAMED], f"{len(hosts) - MAX_NAMED} others"
+    return f"hosts {', '.join(first)} and {last}" if first else f"host {last}"
+
+
 def describe(row: Mapping[str, Any], names: Mapping[int, str]) -> str:
     """Return what broke, such as "client fay lost its broker stand-5". `names` are the hosts' names by id."""
     hosts = {key: names.get(row[key], row[key]) for key in ("host", "peer")}
+    if (row["kind"], row["cause"]) == ("partition", "start"):
+        return f"{name_hosts(row['cut_off'], names)} started out of range"
     if row["kind"] == "startup" and row["broke"]:
         return "host {host} started".format_map(hosts)
     if (row["kind"], row["cause"]) == ("route", "closed"):

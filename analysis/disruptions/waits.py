@@ -12,20 +12,20 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from roamcast.analysis.definitions.reasons import is_decided
+from roamcast.analysis.definitions.reasons import HELD_UP, is_decided
 from roamcast.analysis.delivery.outcomes import Flow, Sequel
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from roamcast.analysis.disruptions.episodes import Episode, Span
+    from roamcast.analysis.disruptions.circumstances import Circumstance
+    from roamcast.analysis.disruptions.episodes import Episode
     from roamcast.analysis.io.run import MeasurementConfig
 
-HELD_UP = 0.1  # A delivery that is slower than its flow's quickest by more than this was held up.
 COLUMNS = [
     *("event", "source", "node", "client", "published", "delivered", "latency", "bound", "reason", "detail"),
-    *("near", "far", "local", "connected", "in_time", "node_down", "subscriber_up"),
+    *("near", "far", "local", "connected", "in_time", "node_down"),
 ]
 
 
@@ -40,24 +40,26 @@ class Wait:
     node: int
     client: str
     published: float
-    delivered: float
     reason: str | None
     near: float
     far: float
     connected: bool
     in_time: bool
     node_down: bool
-    held_up: float  # 0 for a lost pair, like the next
-    avoidable_delay: float
+    held_up: float
+    came: bool  # It was delivered, even if too late.
     is_avoidable: bool  # Without radio links, every pair is.
     due: float  # the bound, or else the publication
+    ended: float  # the delivery in time, or else the deadline
     last_served: float  # when the flow's latest pair that did not wait was published, or -inf
     last_event: str  # that pair's event
+    last_came: float  # when its latest pair that came at all was published, or else its first
     resumed: float  # the first delivery of this event or a later one of the flow, or inf
-    until: float  # the end of the wait
+    until: float  # when the flow resumed or ran out, or else `ended`
+    last_published: float  # in the flow, also after the window
     resolution: float  # the mean time between the flow's events; NaN if it has only one
-    episode: Episode | None = None
-    interrupted: list[Span] = field(default_factory=list)  # the parts of the wait in which a radio path existed
+    episode: Episode | None = None  # the first that stood in its way once it was due
+    circumstances: list[Circumstance] = field(default_factory=list)  # from the publication until `ended`
 
 
 class Waits(NamedTuple):
@@ -65,15 +67,6 @@ class Waits(NamedTuple):
 
     pairs: list[Wait]  # by flow, and in order of publication
     resolutions: np.ndarray  # of all flows
-
-
-def count_columns(in_time: bool, node_down: bool) -> list[str]:
-    """Return the columns of `disruptions` and of `budget` that count a delayed or a lost pair."""
-    if in_time:
-        return ["delayed_pairs"]
-    if node_down:
-        return ["lost_pairs"]
-    return ["lost_pairs", "lost_expected_pairs"]
 
 
 def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> Waits:
@@ -84,9 +77,12 @@ def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: Measu
     pairs["flow"] = pairs.groupby(["source", "node", "client"]).ngroup()
     pairs = pairs.sort_values(["flow", "published", "delivered"], ignore_index=True)
     _add_delays(pairs, config.radio_known)
-    has_waited = ~pairs["in_time"] | (pairs["held_up"] > 0)
+    has_waited = ~pairs["in_time"] | pairs["held_up"].notna()
     pairs["last_served"] = pairs["published"].mask(has_waited, -math.inf).groupby(pairs["flow"]).cummax()
     pairs["last_event"] = pairs["event"].mask(has_waited).groupby(pairs["flow"]).ffill()
+    pairs["came"] = pairs["delivered"].notna()
+    is_landmark = pairs["came"] | ~pairs["flow"].duplicated()
+    pairs["last_came"] = pairs["published"].where(is_landmark).ffill()
     _add_ends(pairs, sequels, config)
 
     waited = pairs[has_waited]
@@ -104,25 +100,25 @@ def _add_delays(pairs: pd.DataFrame, radio_known: bool) -> None:
     # A flow's only delivery cannot be its own yardstick.
     least = flows.transform("min").where(flows.transform("count") > 1, beyond_bound.min())
     delay = (pairs["latency"] - least).round(6)
-    avoidable_delay = (beyond_bound - least).round(6)
-    pairs["held_up"] = delay.where(delay > HELD_UP, 0.0)
-    pairs["avoidable_delay"] = avoidable_delay.where(avoidable_delay > HELD_UP, 0.0)
+    pairs["held_up"] = delay.where(delay > HELD_UP)
     is_within_bound = pairs["bound"].notna() | (not radio_known)
-    pairs["is_avoidable"] = (avoidable_delay > HELD_UP) | (~pairs["in_time"] & is_within_bound)
+    pairs["is_avoidable"] = ((beyond_bound - least).round(6) > HELD_UP) | (~pairs["in_time"] & is_within_bound)
 
 
 def _add_ends(pairs: pd.DataFrame, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> None:
-    """A wait ends with the flow's next delivery or the deadline, or else when the flow would have gone on."""
     times = pairs.groupby("flow")["published"]
-    last_published = times.transform("max")
-    pairs["resolution"] = (last_published - times.transform("min")) / (times.transform("size") - 1)
+    last_measured = times.transform("max")
+    pairs["resolution"] = (last_measured - times.transform("min")) / (times.transform("size") - 1)
     # Where the clocks may be any time apart, the latency is unknown, and only the publisher's clock counts.
     timely = pairs["published"] + pairs["latency"].fillna(0.0)
     arrived = timely.where(pairs["in_time"], pairs["delivered"]).fillna(math.inf).round(6)
+    deadline = np.minimum(pairs["published"] + config.deadline, config.ended)
+    pairs["ended"] = arrived.where(pairs["in_time"], deadline).round(6)
+
     flows = iter_rows(pairs.drop_duplicates("flow"), "source", "node", "client")
     by_flow = np.array([sequels.get(flow, Sequel()) for flow in flows], float).reshape(-1, 2)
     delivered_later, published_later = by_flow[pairs["flow"].to_numpy(int)].T
     pairs["resumed"] = np.minimum(arrived[::-1].groupby(pairs["flow"]).cummin()[::-1], delivered_later.round(6))
-    flow_ended = (np.maximum(last_published, published_later) + pairs["resolution"]).fillna(math.inf)
-    deadline = np.minimum(pairs["published"] + config.deadline, config.ended)
-    pairs["until"] = np.minimum(pairs["resumed"].mask(np.isinf(pairs["resumed"]), flow_ended), deadline).round(6)
+    pairs["last_published"] = np.maximum(last_measured, published_later)
+    ran_out = (pairs["last_published"] + pairs["resolution"]).fillna(math.inf)
+    pairs["until"] = np.minimum(pairs["resumed"].mask(np.isinf(pairs["resumed"]), ran_out), pairs["ended"]).round(6)

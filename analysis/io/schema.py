@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcast.analysis.definitions.reasons import PARTS, PURPOSES
+from roamcast.analysis.definitions.reasons import CAUSES, PURPOSES
 from roamcast.analysis.io.record_docs import field_meanings
 from roamcast.analysis.io.records import schemas, table_schema
 from roamcast.node.schema import records as record_kinds
@@ -58,6 +58,12 @@ def _interval(*ends: Column) -> tuple[Column, ...]:
 _I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
 _DISRUPTION = Column("disruption", "string", "", "its `id` in `disruptions`; null if the network stayed connected")
+_FLOW = (
+    Column("source", "int64", "", "the publisher's host"),
+    Column("node", "int64", "", "the subscriber's host"),
+    Column("client", "string", "", "the subscriber's client name on that host"),
+)
+_CAUSES = ", ".join(f"`{cause}`" for cause in CAUSES)
 _ROUTES = (
     Column(
         "reconciled",
@@ -184,8 +190,8 @@ TABLES = {
             ),
             Column("reason", "string", "", "[why](../concepts/delivery.md#why-a-pair-was-lost) it was lost, or null"),
             Column("detail", "string", "", "the evidence in the records"),
-            Column("disruption", "string", "", "the `id` of the disruption in which it was lost or delayed, or null"),
-            Column("part", "string", "", "its part of the `budget`; null unless it was lost or held up"),
+            Column("disruption", "string", "", "that of the decisive piece of its wait in `waits`, or null"),
+            Column("part", "string", "", "the `cause` of that piece; null unless it was lost or held up"),
             Column("held_up", "double", "s", "by how much it was slower than its flow's quickest; null up to 0.1 s"),
             Column("near", "int64", "", "the near host of the hop where the event was lost"),
             Column("far", "int64", "", "the far host of that hop"),
@@ -211,7 +217,16 @@ TABLES = {
     ),
     "uptime": Table(
         "when each host's node was up; no row if that is unknown, as for a device without records",
-        _interval(Column("node", "int64", "", "the host")),
+        _interval(
+            Column("node", "int64", "", "the host"),
+            Column(
+                "cause",
+                "string",
+                "",
+                "why it went down: a `crash`, an orderly `stop`, an empty `battery`, or it was `absent` from the "
+                "movement; null if it ran until the end",
+            ),
+        ),
     ),
     "radio_links": Table(
         "one-way radio links between running hosts",
@@ -225,16 +240,47 @@ TABLES = {
         _interval(_I, _J),
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
+    "waits": Table(
+        "one row per piece of the wait of a pair that was lost or held up. A pair's pieces last from its publication "
+        "until its delivery or deadline; see [Waits](../concepts/disruptions.md)",
+        (
+            Column("event", "string", "", "this and the next six: the pair's columns in `outcomes`"),
+            *_FLOW,
+            Column("published", "double", "s", "when it was published"),
+            Column("in_time", "bool", "", "the pair was held up, and not lost"),
+            Column("node_down", "bool", "", "it is excluded from the delivery ratio"),
+            Column("began", "double", "s", "the start of the piece"),
+            Column("ended", "double", "s", "its end"),
+            Column("seconds", "double", "s", "its duration"),
+            Column("cause", "string", "", _CAUSES),
+            Column("disruption", "string", "", "the `id` of the disruption that it met, or null"),
+            Column("decisive", "bool", "", "the pair counts for this piece; each pair has exactly one"),
+            Column("reason", "string", "", "the finer `reason` of a lost pair, as in `outcomes`"),
+            Column(
+                "avoidable",
+                "bool",
+                "",
+                "the lost pair was within the bound, or the held-up pair waited beyond it in this piece; null if the "
+                "links are unknown",
+            ),
+            Column("interruption", "int64", "", "its number in `interruptions`, or null"),
+            Column("earliest_start", "double", "s", "the flow may have stood still since then; null outside of one"),
+            Column("earliest_end", "double", "s", "it certainly stood still until then; null likewise"),
+            Column("latest_end", "double", "s", "it was over by then; null likewise, and if the flow never resumed"),
+            _in_window("always true, because the table covers only the pairs of"),
+        ),
+    ),
     "interruptions": Table(
         "one row per time in which a flow's lost or held-up events waited although a radio path existed; see "
         "[Interruptions](../concepts/disruptions.md#interruptions)",
         (
-            Column("source", "int64", "", "the publisher's host"),
-            Column("node", "int64", "", "the subscriber's host"),
-            Column("client", "string", "", "the subscriber's client name on that host"),
+            Column("interruption", "int64", "", "its number, from 1 and in order of time"),
+            *_FLOW,
             Column("began", "double", "s", "when the first such event was published, or a path opened"),
             Column("ended", "double", "s", "the next delivery, the last event's deadline, or the end of the path"),
-            Column("seconds", "double", "s", "the duration; null if the links are unknown: it may be a partition"),
+            Column("seconds", "double", "s", "`ended - began`; null if the links are unknown: it may be a partition"),
+            Column("seconds_min", "double", "s", "the flow stood still for at least this long; null likewise"),
+            Column("seconds_max", "double", "s", "and at most this long; null likewise, and if it never resumed"),
             Column("resolution", "double", "s", "the mean time between the flow's events; null if it has only one"),
             Column("lost_pairs", "int64", "", "the pairs that first waited in it, and missed the deadline"),
             Column("delayed_pairs", "int64", "", "those that met the deadline"),
@@ -243,19 +289,19 @@ TABLES = {
         ),
     ),
     "budget": Table(
-        "one row per [part](../concepts/disruptions.md#the-budget) of the pairs in the measured window that were lost "
-        "or held up. The numbers are null for a part that the run cannot tell from others",
+        "one row per [cause](../concepts/disruptions.md#the-causes), with the sums of its `waits`. A number is null "
+        "if the run cannot tell that cause from others",
         (
-            Column("part", "string", "", ", ".join(f"`{part}`" for part in PARTS)),
+            Column("part", "string", "", f"the cause: {_CAUSES}"),
             Column("lost_pairs", "int64", "", "pairs that missed the deadline, also at hosts that were down"),
             Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
-            Column("delayed_pairs", "int64", "", "held-up pairs whose avoidable delay lies mostly in this part"),
-            Column("delay_seconds", "double", "s", "the part's share of all pairs' `held_up`"),
+            Column("delayed_pairs", "int64", "", "held-up pairs that waited mostly for this cause"),
+            Column("delay_seconds", "double", "s", "the time that it took of the held-up pairs' waits"),
         ),
     ),
     "disruptions": Table(
         "one row per episode in which service was cut, whatever followed; see "
-        "[Disruptions](../concepts/disruptions.md). A time is null if that step did not happen",
+        "[Disruptions](disruptions.md). A time is null if that step did not happen",
         (
             Column("id", "string", "", "the name for `roamcast explain`; `disruption-0` is the start-up"),
             Column(
@@ -263,7 +309,8 @@ TABLES = {
                 "string",
                 "",
                 "what was lost: a tree `link`, a `client`'s broker, a `host`, or without the tree a `route` or the "
-                "last contact across a `partition`. In a `startup`, hosts have yet to join for the first time",
+                "last contact across a `partition`. In a `startup`, hosts have yet to join for the first time; those "
+                "that start out of range are in a `partition`",
             ),
             Column(
                 "cause",
@@ -294,8 +341,13 @@ TABLES = {
             Column("restarted", "double", "s", "when that host was up again"),
             Column("joined", "double", "s", "when all that was cut off had a link again, or a client was served"),
             *_ROUTES,
-            Column("resumed", "double", "s", "the first delivery after its last avoidable pair, or after the join"),
-            Column("seconds", "double", "s", "from `broke` until [its end](../concepts/disruptions.md#the-phases)"),
+            Column(
+                "resumed",
+                "double",
+                "s",
+                "when all flows that it interrupted had resumed, or else the first delivery after the join",
+            ),
+            Column("seconds", "double", "s", "from `broke` until [its end](disruptions.md#the-phases)"),
             Column("no_path_seconds", "double", "s", "the part without any radio path; null if the links are unknown"),
             Column(
                 "protocol_seconds",
@@ -303,6 +355,8 @@ TABLES = {
                 "s",
                 "the part cut despite a path; null without a tree if no pair shows it",
             ),
+            Column("protocol_seconds_min", "double", "s", "its lower bound, which differs where only pairs show it"),
+            Column("protocol_seconds_max", "double", "s", "its upper bound; null if the protocol never finished"),
             Column("detection_seconds", "double", "s", "its part until the search began; null without a tree"),
             Column("search_seconds", "double", "s", "its part from then until `joined` or `restarted`; null likewise"),
             Column("bypass_seconds", "double", "s", "for a fallen host, the protocol's time until `restarted`"),
@@ -315,18 +369,18 @@ TABLES = {
                 "the time with a path in which the tree of the running brokers was split; null if there was none, "
                 "and for the outcomes `contact` and `exchange`",
             ),
-            Column("lost_pairs", "int64", "", "its `outcomes` that missed the deadline, also at hosts that were down"),
+            Column("lost_pairs", "int64", "", "the lost pairs that it decided, also at hosts that were down"),
             Column("lost_expected_pairs", "int64", "", "those of them that count in the delivery ratio"),
-            Column("delayed_pairs", "int64", "", "its `outcomes` that met the deadline"),
+            Column("delayed_pairs", "int64", "", "the held-up pairs that waited mostly for it"),
             Column("avoidable_pairs", "int64", "", "its lost pairs within the bound; null if the links are unknown"),
-            Column("avoidable_delay", "double", "s", "its pairs' `held_up` beyond the bound, summed; null likewise"),
+            Column("avoidable_delay", "double", "s", "its pieces of held-up pairs beyond the bound; null likewise"),
             *_traffic("tested the old links, and found and opened the new ones"),
-            _in_window("it has pairs, or overlaps"),
+            _in_window("it has `waits`, or overlaps"),
         ),
     ),
     "repairs": Table(
         "one row per repair, in which a host lost its parent and joined a tree again. "
-        "[Disruptions](../concepts/disruptions.md#messages-and-bytes) says which messages count",
+        "[Disruptions](disruptions.md#messages-and-bytes) says which messages count",
         (
             Column("id", "string", "", "the name for `roamcast explain`, such as `repair-3`; null outside the window"),
             _DISRUPTION,

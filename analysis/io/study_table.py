@@ -12,6 +12,7 @@ tells which of its runs belong to the latest sweep, and which have failed.
 import io
 import json
 import math
+import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -31,6 +32,7 @@ from roamcast.util.atomic_write import write_atomic
 NAME = "runs.parquet"
 CSV_NAME = "runs.csv"
 _MISSING_KEY = b"roamcast.missing"  # in the metadata of the schema
+_WITH_GRID = re.compile(r"(.+): [^\s=:]+=.*")
 STUDY_FILE = "study"  # holds the study's name
 WAREHOUSE, RUN_DIRECTORIES = "tables", "runs"  # subfolders of a study
 
@@ -65,8 +67,9 @@ class Table(NamedTuple):
 
 
 def label_of(setting: str) -> str:
-    """Return the name of a setting without the values of its study's grid."""
-    return setting.partition(": ")[0]
+    """Return the name of a setting without the values of its study's grid, which follow as `: KEY=VALUE`."""
+    match = _WITH_GRID.fullmatch(setting)
+    return match[1] if match else setting
 
 
 def write(folder: Path, table: Table) -> None:

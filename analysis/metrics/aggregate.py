@@ -1,4 +1,4 @@
-"""Groups the outcomes of a run by class, time, loss cause, event kind, host and hop count.
+"""Groups the outcomes of a run by class, time, event kind, host and hop count.
 
 Each task calls `partial_counts` on its outcomes, and `merge_counts` combines the results.
 """
@@ -22,7 +22,6 @@ _BIN_WIDTHS = (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600
 _GROUP_KEYS = {  # by field of Breakdown
     "classes": ["class"],
     "bins": ["bin"],
-    "reasons": ["reason", "detail"],
     "kinds": ["kind"],
     "nodes": ["node"],
     "sources": ["source"],
@@ -51,7 +50,6 @@ class Breakdown(NamedTuple):
 
     classes: pd.DataFrame  # by `class`: counted, local, node_down or local_down
     bins: pd.DataFrame  # by `bin`, the start (s) of the publication's time bin
-    reasons: pd.DataFrame  # lost pairs by `reason` and `detail`
     kinds: pd.DataFrame  # by the event's `kind`
     nodes: pd.DataFrame  # by the subscriber's `node`
     sources: pd.DataFrame  # by the publisher's host, `source`
@@ -72,8 +70,7 @@ def partial_counts(outcomes: pa.Table, window: tuple[float, float]) -> dict[str,
 def merge_counts(parts: Sequence[Mapping[str, pa.Table]], window: tuple[float, float], grace: float = 0.0) -> Breakdown:
     """Combine one or more results of `partial_counts`, given the run's measurement `window` and `grace` (s)."""
     frames = {name: _merge(name, [part[name] for part in parts]) for name in _GROUP_KEYS}
-    for name in ("reasons", "hops"):
-        frames[name] = frames[name].dropna(subset=_GROUP_KEYS[name])
+    frames["hops"] = frames["hops"].dropna(subset="hops")
     samples = pa.concat_tables(part["flows"] for part in parts)
     arrivals = pa.concat_tables(part["arrivals"] for part in parts)
     return Breakdown(
@@ -153,7 +150,7 @@ def _indicators(outcomes: pa.Table, window: tuple[float, float]) -> pa.Table:
             "class": classes.take(values("local") + 2 * values("node_down")),
             "bin": bin_starts(published, window),
             "hops": pa.array(hops, mask=~in_time),
-            **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source", "latency")},
+            **{name: outcomes[name] for name in ("kind", "node", "source", "latency")},
             **{name: column.astype(np.int32) for name, column in summands.items()},
         }
     )

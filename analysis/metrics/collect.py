@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.definitions import facts, registry
 from roamcast.analysis.definitions.reasons import REASONS
-from roamcast.analysis.disruptions.interruptions import interruption_facts
+from roamcast.analysis.disruptions.sums import costs, interruption_facts
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
@@ -196,7 +196,7 @@ def _losses(result: RunResult) -> Iterator[object]:
         node_down=down["expected"] - down["undecided"],
         unrecorded=int(result.unrecorded["missing"].sum()),
     )
-    yield facts.Lost(result.breakdown.reasons.groupby("reason")["expected"].sum().to_dict())
+    yield facts.Lost(costs(result.waits, "reason")["lost_expected_pairs"].to_dict())
 
 
 def _waits(result: RunResult) -> Iterator[object]:

@@ -53,7 +53,8 @@ class RunResult:
 
     # Disruptions
     disruptions: pd.DataFrame  # disruptions.table.build_table, with the traffic
-    interruptions: pd.DataFrame  # this and the next: as their tables
+    waits: pd.DataFrame  # this and the next two: as their tables
+    interruptions: pd.DataFrame
     budget: pd.DataFrame
     resolutions: np.ndarray  # Waits.resolutions
     activities: Mapping[Any, Any]  # sequences.activities.find_activities, of the whole run

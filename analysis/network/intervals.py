@@ -17,6 +17,7 @@ from roamcast.analysis.network.timeline import intersect, overlapping
 # Records by kind, with the columns `t`, `node`, `line` (the position in the node's file) and the kind's fields.
 type Tables = Mapping[str, pd.DataFrame]
 type _Change = tuple[tuple[Any, ...], float, Any, bool]  # key, time (s), order within the instant, whether it opens
+SUBSCRIBING_TIME = 1.0  # s after a host's start within which its clients subscribe, even in real time
 _SUBSCRIPTION = {"node": "int64", "client": "object", "hash": "object"}
 
 
@@ -63,6 +64,28 @@ def build_intervals(tables: Tables, end: float, truncated: pd.DataFrame | None =
         requested=_until_departure(_without_lapses(requested, subscribed, uptime), tables["host_left"]),
         registered=_registered(requested, subscribed, uptime),
     )
+
+
+def with_early_requests(spans: Intervals, tables: Tables, workload: Mapping[str, Any]) -> Intervals:
+    """Let a host that begins down want its first subscriptions from when the scenario's `workload` asks for them.
+
+    No record shows them before the host starts. A host that is absent from the movement wants nothing yet.
+    """
+    starts = tables["host_up"].groupby("host")["t"].min()
+    ups = spans.requested["up"].to_numpy(float, copy=True)
+    for host, started in starts[starts > SUBSCRIBING_TIME].items():
+        subscribed = started + SUBSCRIBING_TIME
+        asked = [0.0, workload.get("start", 0.0)]
+        for table in workload.get("subscribe", ()):
+            if host in (table.get("hosts") or [host]):
+                is_periodic = table.get("on") is not None
+                asked.append(started if is_periodic else table.get("at", 0.0))
+        absences = iter_rows(tables["host_absent"], "host", "t", "seconds")
+        asked += [t + seconds for absent, t, seconds in absences if absent == host]
+        since = max(t for t in asked if t <= subscribed)
+        is_first = (spans.requested["node"].to_numpy() == host) & (ups <= subscribed)
+        ups[is_first] = np.minimum(ups[is_first], since)
+    return spans._replace(requested=spans.requested.assign(up=ups))
 
 
 def radio_intervals(tables: Tables, end: float) -> pd.DataFrame:

@@ -15,7 +15,7 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.definitions.facts import Churn
-from roamcast.analysis.network.intervals import iter_rows, radio_intervals
+from roamcast.analysis.network.intervals import Tables, iter_rows, radio_intervals
 from roamcast.node.schema.record_values import MAX_BEACON_INTERVAL, MAX_UNSYNCED_TIME
 
 if TYPE_CHECKING:
@@ -26,6 +26,7 @@ MAX_GAP = 3.0  # report intervals between two traffic records, beyond which reco
 MAX_FINAL_GAP = 2.0  # report intervals between a node's last record and its stop
 # A node that is heard for this many seconds after its last record has outlived its records.
 MAX_HEARD_AFTER_CUT = 2 * MAX_UNSYNCED_TIME
+MAX_STOP_TIME = 1.0  # s that a node takes to stop in real time
 _TRUNCATED = {"node": "int64", "epoch": "int64", "t": "float64", "back": "float64"}
 
 
@@ -112,6 +113,17 @@ def departures(uptime: pd.DataFrame, stops: pd.DataFrame, end: float) -> dict[tu
             is_orderly = any(up < t <= down for t in stop_times[node])
             causes[node, down] = "stop" if is_orderly else "crash"
     return causes
+
+
+def with_causes(uptime: pd.DataFrame, tables: Tables, end: float) -> pd.DataFrame:
+    """Return the incarnations with the `cause` of their end, which is None if they ran until the run's `end` (s)."""
+    causes = departures(uptime, tables["node_stopped"], end)
+    for kind, cause in (("host_absent", "absent"), ("host_left", "absent"), ("battery_empty", "battery")):
+        for host, t in iter_rows(tables[kind], "host", "t"):
+            own = uptime[(uptime["node"] == host) & (uptime["up"] < t) & (uptime["down"] < end)]
+            for down in own.loc[own["down"].between(t, t + MAX_STOP_TIME), "down"].tolist():
+                causes[host, down] = cause
+    return uptime.assign(cause=[causes.get(life) for life in iter_rows(uptime, "node", "down")])
 
 
 class UptimeHistory:

@@ -23,26 +23,24 @@ from roamcast.analysis.delivery import ordering, unrecorded
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
-from roamcast.analysis.disruptions import routes
-from roamcast.analysis.disruptions.budget import split_budget
-from roamcast.analysis.disruptions.costs import Costs, complete_outcomes, find_costs
+from roamcast.analysis.disruptions import routes, sums, waits
+from roamcast.analysis.disruptions.account import IN_FLIGHT, Account, build_account, complete_outcomes
+from roamcast.analysis.disruptions.broken_routes import RouteFinder
 from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.history import run_episodes
-from roamcast.analysis.disruptions.interruptions import interruption_table
 from roamcast.analysis.disruptions.service import without_hosts
 from roamcast.analysis.disruptions.table import build_table
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
-from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import modes, positions, roaming, tree, uptime
-from roamcast.analysis.network.intervals import Intervals, build_intervals
+from roamcast.analysis.network.intervals import Intervals, build_intervals, with_early_requests
 from roamcast.analysis.network.outsiders import Outsiders, outsiders
 from roamcast.analysis.network.parts import write_part_tables
 from roamcast.analysis.network.timeline import mark_intervals, mark_times
@@ -91,8 +89,11 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
     truncated = uptime.truncated_incarnations(run, ingest)
     spans = build_intervals(records, end, truncated)
+    if run.world != "field":
+        spans = with_early_requests(spans, records, run.scenario.get("workload", {}))
     unknown = uptime.unknown_since(run, ingest, truncated)
-    tables.write("uptime", mark_intervals(uptime.known_uptime(spans.uptime, unknown), run.window))
+    lives = uptime.with_causes(uptime.known_uptime(spans.uptime, unknown), records, run.ended)
+    tables.write("uptime", mark_intervals(lives, run.window))
     for name in ("radio_links", "contacts", "tree_links"):
         tables.write(name, mark_intervals(getattr(spans, name), run.window))
 
@@ -152,7 +153,7 @@ def build_result(
     records = network.ingest.tables
     buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
     totals = EventTotals.merge([bucket.totals for bucket in buckets])
-    sums = _sum_window(run, ingest, tables)
+    window_sums = _sum_window(run, ingest, tables)
     broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
     broker_contacts = without_hosts(spans.contacts, network.non_brokers)
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
@@ -165,15 +166,14 @@ def build_result(
     write_part_tables(tables, run.window)
     suspended = modes.suspensions(records, spans.uptime)
     off_tree = modes.BroadcastTimes(broker_uptime if run.treeless else suspended)
-    contacts = without_hosts(spans.contacts, network.outsiders.bystanders)
-    costs = find_costs(run, network.disruptions, contacts, network.state, off_tree, totals.sequels, tables)
-    disruptions, moves, activities = _disruptions(network, costs, totals, off_tree, tables)
-    interruptions = interruption_table(costs.interruptions, run.radio_known)
-    tables.write("interruptions", interruptions)
-    assert network.state.evidence is not None
-    budget, parts = split_budget(costs.waits.pairs, disruptions, network.state.evidence, run.radio_known)
-    tables.write("budget", budget)
-    complete_outcomes(costs, parts, tables)
+    account = _account(network, totals, off_tree, tables)
+    disruptions, moves, activities = _disruptions(network, account, totals, off_tree, tables)
+    interruptions = sums.interruptions(account.waits, run.radio_known)
+    keeps_tree = not off_tree.overlap_any((), run.window[0], run.ended)
+    budget = sums.budget(account.waits, run.radio_known, not run.middleware, keeps_tree)
+    for name, rows in (("waits", account.waits), ("interruptions", interruptions), ("budget", budget)):
+        tables.write(name, rows)
+    complete_outcomes(account.waits, tables)
     result = RunResult(
         run=run,
         tables=tables,
@@ -181,14 +181,15 @@ def build_result(
         breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window, run.grace),
         violations=totals.safety.violations(),
         order=order,
-        sums=sums,
+        sums=window_sums,
         energy=host_energy,
-        sent=overhead.by_type(sums, totals.counts["misrouted"]),
+        sent=overhead.by_type(window_sums, totals.counts["misrouted"]),
         repairs=tree.repairs(records, run.window),
         seeking_times=tree.seeking_times(records, run.window),
         disruptions=disruptions,
         interruptions=interruptions,
-        resolutions=costs.waits.resolutions,
+        waits=account.waits,
+        resolutions=account.resolutions,
         budget=budget,
         activities=activities,
         links=tree.link_changes(records, run.window),
@@ -219,8 +220,19 @@ def build_result(
 
 
 @paused_gc()
+def _account(network: Network, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables) -> Account:
+    run = network.run
+    contacts = without_hosts(network.intervals.contacts, network.outsiders.bystanders)
+    spans = network.intervals._replace(contacts=contacts)
+    in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
+    finder = RouteFinder(network.disruptions, contacts, network.state, off_tree, in_flight, tables)
+    outcomes = tables.read("outcomes", waits.COLUMNS)
+    return build_account(outcomes, totals.sequels, network.state, spans, run.ended, network.disruptions, finder)
+
+
+@paused_gc()
 def _disruptions(
-    network: Network, costs: Costs, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables
+    network: Network, account: Account, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables
 ) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, ingest, spans = network.run, network.ingest, network.intervals
@@ -230,12 +242,12 @@ def _disruptions(
     if not lacks_records and not network.outsiders.brokers:
         routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
     reactions = Reactions(records, run.hands_off)
-    disruptions = build_table(run, costs, watches, reactions, Deliveries(tables, run.deadline), off_tree)
+    disruptions = build_table(run, account, watches, reactions, Deliveries(tables, run.deadline))
     moves = None
     if network.attachments is not None:
         moves = roaming.moves(network.movement, records, network.attachments, totals.attachments, disruptions)
 
-    tables.write("disruptions", disruptions.reindex(columns=arrow_schema("disruptions").names))  # for History
+    tables.write("disruptions", disruptions)  # for History
     history = History(run, tables, run.window)
     activities = find_activities(history, history.replacements)
     by_link = {gap.new_link.id: watch for gap, watch in watches.items() if gap.new_link and gap.new_link.id}
@@ -244,11 +256,11 @@ def _disruptions(
 
 def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:
     """Read the summed records back, because the window of a killed run is unknown until all records are parsed."""
-    sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
+    window_sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
     for kind in filter(ingest.counts.get, SUMMED_KINDS):
         for batch in tables.batches(kind):
-            sums.add(kind, batch)
-    return sums
+            window_sums.add(kind, batch)
+    return window_sums
 
 
 def _read_movement(run: Run) -> mobility.Movement | None:

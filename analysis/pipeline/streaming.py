@@ -15,8 +15,8 @@ from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
 from roamcast.analysis.delivery.state import NetworkState
-from roamcast.analysis.disruptions.interruptions import find_interruptions, interruption_facts, interruption_table
-from roamcast.analysis.disruptions.waits import find_waits
+from roamcast.analysis.disruptions import sums
+from roamcast.analysis.disruptions.account import build_account
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
@@ -25,7 +25,7 @@ from roamcast.analysis.metrics import aggregate, flows, overhead, returns
 from roamcast.analysis.metrics.collect import Measurements, collect_facts, without_unmeasured
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import roaming
-from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals
+from roamcast.analysis.network.intervals import Intervals, Tables, build_intervals, with_early_requests
 from roamcast.analysis.network.timeline import round_time
 from roamcast.analysis.network.uptime import total_uptime
 from roamcast.analysis.quality.checks import check_measurement
@@ -125,15 +125,21 @@ class MetricsCollector:
 
     @cached_property
     def _intervals(self) -> Intervals:
-        return build_intervals(self._tables, self._run.duration)
+        spans = build_intervals(self._tables, self._run.duration)
+        workload = self._scenario.workload.model_dump(include={"start", "subscribe"})
+        return with_early_requests(spans, self._tables, workload)
 
     @cached_property
-    def _results(self) -> EventResults:
+    def _state(self) -> NetworkState:
         state = NetworkState.from_intervals(self._config, self._tables, self._intervals, len(self._scenario.names))
         if devices := self._scenario.workload.roam:
             inputs = self._tables, self._intervals.uptime, self._run.duration
             state = state.with_roaming(roaming.attachments(*inputs), roaming.sessions(*inputs), devices)
-        return evaluate_grouped(state, self._events)
+        return state
+
+    @cached_property
+    def _results(self) -> EventResults:
+        return evaluate_grouped(self._state, self._events)
 
     def _roaming_facts(self) -> Roaming | None:
         if not self.counts["device_attached"]:
@@ -172,9 +178,9 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
-        waits = find_waits(outcomes, totals.sequels, self._config)
-        found = find_interruptions(waits.pairs, self._intervals.contacts, scenario.workload.roam)
-        interrupted = interruption_facts(interruption_table(found, True), waits.resolutions, radio_known=True)
+        account = build_account(outcomes, totals.sequels, self._state, self._intervals, self._run.duration)
+        interruptions = sums.interruptions(account.waits, radio_known=True)
+        interrupted = sums.interruption_facts(interruptions, account.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree
         metrics = compute_metrics(*collect_facts(measured), parts, interrupted, self._roaming_facts(), unknown=unknown)
         return without_unmeasured(metrics, self._config, has_nodes=True)

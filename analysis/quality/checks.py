@@ -201,7 +201,7 @@ def _check_deliveries(result: RunResult) -> Iterator[Diagnostic]:
                 f"publication; {served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
             )
             yield Diagnostic("excluded-pairs", "", message)
-    causes = sorted(WITHOUT_RADIO.keys() & set(result.breakdown.reasons["reason"]))
+    causes = sorted(WITHOUT_RADIO.keys() & set(result.waits.loc[~result.waits["node_down"], "reason"]))
     if causes and not result.run.radio_known:
         message = (
             f"a loss that counts as {' or '.join(f'`{cause}`' for cause in causes)} may only mean that hosts were out "

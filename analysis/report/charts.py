@@ -214,6 +214,23 @@ def durations(percentiles: np.ndarray, name: str) -> Drawing:
         return _export(axes, f"Cumulative distribution of the {name}", data)
 
 
+def interruptions(rows: pd.DataFrame) -> Drawing:
+    """Draw the share of these rows of `interruptions` that were over after each time, by each of their two bounds."""
+    shares = np.arange(len(rows) + 1) / len(rows)
+    least = np.sort(rows["seconds_min"].to_numpy(float))
+    most = np.sort(rows["seconds_max"].to_numpy(float))  # NaN comes last, and is not drawn.
+    with _axes("duration of an interruption (s)") as axes:
+        _plot_shares(axes, np.repeat([0, *least], 2)[1:], np.repeat(shares, 2)[:-1], REPAIR)
+        if not np.array_equal(least, most):
+            axes.step([0, *most], shares, where="post", color=REPAIR, linestyle="--")
+        if np.nanmax([*least, *most]) > 20:
+            axes.set_xscale("symlog", linthresh=1)
+            axes.xaxis.set_major_formatter("{x:g}")
+        axes.set_xlim(left=0)
+        data = {"share": shares[1:], "seconds_min": least, "seconds_max": most}
+        return _export(axes, "Cumulative distribution of the duration of an interruption", data)
+
+
 def outages(durations: np.ndarray, survival: np.ndarray) -> Drawing:
     """Draw the share of outages that have ended, given ascending durations in seconds and their survival function."""
     with _axes("time with a split tree and a radio path (s)") as axes:

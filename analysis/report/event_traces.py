@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from roamcast.analysis.definitions.reasons import REASONS, SUBSCRIBER_DOWN, WITHOUT_RADIO
+from roamcast.analysis.definitions.reasons import REASONS, SUBSCRIBER_DOWN, WITHOUT_RADIO, reason_name
 from roamcast.analysis.delivery.areas import destination
 from roamcast.analysis.network import roaming
 from roamcast.analysis.network.forest import Forest
@@ -74,7 +74,10 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     if len(events) < event_count:
         notes.append(f"the map plays {len(events):,} of {event_count:,} events, preferring those with losses")
     data = {
-        "reasons": [{"name": name, "meaning": meanings[name], "count": int(count)} for name, count in counts.items()],
+        "reasons": [
+            {"name": name, "label": reason_name(name), "meaning": meanings[name], "count": int(count)}
+            for name, count in counts.items()
+        ],
         "receptions": list(RECEPTIONS),
         "events": events,
         "losses": losses,

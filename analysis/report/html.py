@@ -7,8 +7,8 @@ import numpy as np
 import pandas as pd
 
 from roamcast.analysis.definitions.facts import Sent, share
-from roamcast.analysis.definitions.reasons import PARTS, SUBSCRIBER_DOWN
-from roamcast.analysis.definitions.registry import METRICS, compute_metrics
+from roamcast.analysis.definitions.reasons import CAUSES, SUBSCRIBER_DOWN, reason_name
+from roamcast.analysis.definitions.registry import METRICS, bounds, compute_metrics
 from roamcast.analysis.metrics import flows, overhead, recovery
 from roamcast.analysis.metrics.aggregate import delivery_facts
 from roamcast.analysis.metrics.survival import survival
@@ -23,7 +23,7 @@ from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.sequence_diagrams import message_meaning
-from roamcast.analysis.report.text import OBSERVED_BOUND, SAFETY_HOLDS, Summary
+from roamcast.analysis.report.text import OBSERVED_BOUND, SAFETY_HOLDS, Summary, format_bounds, format_duration
 from roamcast.analysis.tracing.sample import costliest_disruptions
 from roamcast.node.schema import record_values
 
@@ -51,7 +51,10 @@ def render(result: RunResult) -> str:
     summary = Summary.of_run(result)
     [metrics] = summary.numbers
     sections, omitted_keys = run_details.scenario_sections(run)
-    families = result.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
+    sent = result.sent
+    if run.treeless:  # The routing messages of a strategy, such as OLSR's HELLO and TC, are in this family too.
+        sent = sent.replace({"family": {"subscriptions": "routing and subscriptions"}})
+    families = sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     channel, channel_width = channel_series(result.tables, run.ended)
     churn = find_churn(result)
     reasons = loss_reasons(result)
@@ -65,7 +68,11 @@ def render(result: RunResult) -> str:
         run=run,
         summary=summary,
         metrics=metrics,
-        text={metric.key: format_cell(metrics.get(metric.key), metric.form) for metric in METRICS},
+        text={
+            metric.key: format_bounds(*bounds(metrics, metric.key), format_cell(metrics.get(metric.key), metric.form))
+            for metric in METRICS
+        },
+        duration=format_duration,
         name={metric.key: metric.name.capitalize() for metric in METRICS},
         outcome=_outcome(run),
         violations=result.violations,
@@ -77,8 +84,8 @@ def render(result: RunResult) -> str:
         bin_width=breakdown.bin_width,
         losses=_loss_rows(reasons),
         lost_all=reasons["expected"].sum(),
-        lost_while_down=reasons.loc[reasons["reason"] == SUBSCRIBER_DOWN, "expected"].sum(),
-        lost_while_up=breakdown.reasons["expected"].sum(),
+        lost_while_down=result.budget.set_index("part")["lost_pairs"][SUBSCRIBER_DOWN],
+        lost_while_up=result.budget["lost_expected_pairs"].sum(),
         churn=churn,
         gaps=_gap_rows(result.ingest.tables["gap"]),
         gap_counts=result.ingest.tables["gap"].groupby("reason").size().to_dict(),
@@ -96,13 +103,14 @@ def render(result: RunResult) -> str:
         searches=result.repairs.to_dict("records"),
         interruptions=result.tables.read("interruptions").sort_by([("seconds", "descending")]).to_pylist(),
         budget=result.budget.to_dict("records"),
-        parts=PARTS,
+        causes=CAUSES,
+        reason_name=reason_name,
         disruptions=disruption_tables(costliest_disruptions(result.tables), run.hosts),
         reconciler=run.scenario.get("node", {}).get("reconcile") if "SUB" in set(result.sent["type"]) else None,
         lost_links=result.links.lost,
         links_gained=result.links.gained,
         traffic=overhead.totals(result.sums),
-        message_types=_overhead_rows(result, result.sent),
+        message_types=_overhead_rows(result, sent),
         families=_overhead_rows(result, families.sort_values("bytes", ascending=False)),
         drops=overhead.drops(result.sums).to_dict("records"),
         energy=result.energy.nlargest(MAX_ROWS, "energy").to_dict("records") if len(result.energy) else [],
@@ -142,8 +150,8 @@ def _draw_charts(
         drawn["load"] = charts.channel_load(channel, width)
     if "radio_wait_s" in channel or "node_wait_s" in channel:
         drawn["queueing"] = charts.queueing(channel, width)
-    if len(seconds := result.interruptions["seconds"].dropna()):
-        drawn["interruptions"] = charts.durations(np.percentile(seconds, range(101)), "duration of an interruption")
+    if len(bounded := result.interruptions.dropna(subset="seconds")):
+        drawn["interruptions"] = charts.interruptions(bounded)
     if run.treeless:
         return drawn
     if len(result.shape) and result.shape["hosts"].max() > 0:

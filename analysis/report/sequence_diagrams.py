@@ -35,9 +35,10 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
 
     The data has these keys:
         disruptions: The marks, the costliest first. Each has its `id`, `kind`, `title` and `facts`, the start `t`, the
-            `end`, its `avoidable` cost in words, the avoidably `lost` pairs, whether most of its time `isPhysics`, and
-            maybe a `diagram`. Each entry of `cutOff` has a host and the time until which it was cut off, and each of
-            the lost `links` two hosts and such a time. Each of the `newLinks` has two hosts and two times.
+            `end`, its `avoidable` cost in words, the avoidably `lost` pairs, the worst kind of its `cost`, the ids of
+            its `steps`, and maybe a `diagram`. Each entry of `cutOff` has a host and the time until which it was cut
+            off, and each of the lost `links` two hosts and such a time. Each of the `newLinks` has two hosts and two
+            times.
         disruptionCount: The number of all.
         labels: The texts of the diagrams' steps.
         meanings: What each message type in the diagrams means.
@@ -51,6 +52,7 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     history = History(run, result.tables, run.window)
     rows = costliest_disruptions(result.tables)
     losses = losses_by_disruption(result.tables)
+    causes = losses_by_disruption(result.tables, "part")
     activities: defaultdict[str | None, dict[Replacement, Activity]] = defaultdict(dict)
     for replacement, activity in result.activities.items():
         activities[replacement.disruption][replacement] = activity
@@ -59,8 +61,9 @@ def sequence_diagrams(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     meanings: dict[str, str] = {}
     remaining = MAX_BYTES
     for row in rows[:MAX_MARKS]:
-        facts = sequence_text.facts(row, losses[row["id"]], run.hosts, list(activities[row["id"]]))
-        marks.append(_encode_mark(history, row) | {"facts": facts})
+        steps = list(activities[row["id"]])
+        facts = sequence_text.facts(row, losses[row["id"]], run.hosts, steps, causes[row["id"]])
+        marks.append(_encode_mark(history, row) | {"facts": facts, "steps": [one.id for one in steps if one.number]})
         if remaining < 0:
             continue
         diagram = build_diagram(history, row, activities[row["id"]])
@@ -103,7 +106,7 @@ def _encode_mark(history: History, row: Row) -> dict[str, Any]:
         "end": ticks(end),
         "avoidable": sequence_text.avoidable_cost(row),
         "lost": row["lost_pairs"] if row["avoidable_pairs"] is None else row["avoidable_pairs"],
-        "isPhysics": (row["no_path_seconds"] or 0) > (row["protocol_seconds"] or 0),
+        "cost": "losses" if row["lost_pairs"] else "delay" if row["delayed_pairs"] else "none",
         "cutOff": [(host, ticks(until)) for host, until in _cut_off(row, end)],
         "links": [(*ends, ticks(row["bypassed"] or end)) for ends in lost],
         "newLinks": [(i, j, ticks(up), ticks(down)) for i, j, up, down in _new_links(history, row)],

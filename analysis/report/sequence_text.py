@@ -2,10 +2,11 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from operator import itemgetter
 
-from roamcast.analysis.definitions.reasons import PURPOSES
+from roamcast.analysis.definitions.reasons import PURPOSES, reason_name
 from roamcast.analysis.disruptions.text import OUTCOMES, describe
-from roamcast.analysis.report.text import format_cost, format_seconds
+from roamcast.analysis.report.text import format_cost, format_duration, format_seconds
 from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Arrow, Diagram
 from roamcast.analysis.sequences.notes import Note, counted
@@ -37,8 +38,8 @@ def title(disruption: Row, names: Names) -> str:
     text = f"{describe(disruption, names)}{split}, until {OUTCOMES[outcome]}"
     if outcome == "open" and disruption["bypassed"] is not None and disruption["restarted"] is None:
         return f"{describe(disruption, names)} for good, and was bypassed"
-    if outcome == "formed" and disruption["host"] is None and new_host is not None:
-        return f"{text}, host {_name(new_host, names)} last"
+    if outcome == "formed" and disruption["host"] is not None:
+        return f"{describe(disruption, names)}, until the join at {disruption['joined']:.1f} s"
     if outcome in ("handoff", "reattachment"):
         broker = new_peer if new_host == disruption["host"] else new_host
         return f"{text} to {_name(broker, names)}"
@@ -54,7 +55,7 @@ def is_partition(disruption: Row) -> bool:
 
 def phases(disruption: Row) -> str:
     """Return the parts of the protocol's time, such as "detection 250 ms, search unknown"."""
-    names = ["search"] if disruption["kind"] == "startup" else ["detection", "search"]
+    names = ["search"] if disruption["cause"] == "start" else ["detection", "search"]
     if disruption["kind"] == "host" and disruption["detection_seconds"] is None:
         names = ["bypass"]  # the sum of the two
     if disruption["restarted"] is not None or disruption["return_seconds"] is not None:
@@ -110,25 +111,33 @@ def traffic(disruption: Row, unit: str) -> int | None:
 
 
 def facts(
-    row: Row, losses: Mapping[int, int], names: Names, steps: Sequence[Replacement] = ()
+    row: Row,
+    losses: Mapping[int, int],
+    names: Names,
+    steps: Sequence[Replacement] = (),
+    causes: Mapping[str, int] = {},
 ) -> list[tuple[str, str]]:
-    """Return the name and value of the times and counts of a disruption, given its lost pairs by host and its steps."""
+    """Return the names and values of a disruption's times and counts. `losses` are by host, and `causes` by cause."""
     broke = row["broke"]
     is_route = row["kind"] == "route"
     found = [("affected" if is_route else "cut off", f"{cut_off(row, names) or 'nobody'}, at {broke:.3f} s")]
     if row["no_path_seconds"]:
         state = "with the host down or out of range" if row["kind"] == "host" else "without a radio path"
         found.append(("physics", f"{format_seconds(row['no_path_seconds'])} {state}"))
-    protocol = row["protocol_seconds"]
-    found.append(("protocol", "unknown" if protocol is None else f"{format_seconds(protocol)}: {phases(row)}"))
+    protocol = format_duration(row, "protocol_seconds")
+    found.append(("protocol", protocol if row["protocol_seconds"] is None else f"{protocol}: {phases(row)}"))
     if elections := [step for step in steps if step.outcome == "elected"]:
         leaders = _list_hosts([step.host for step in elections], names)
         found.append(("new leader", f"{leaders}, after {format_seconds(elections[-1].end - broke)}"))
     for column, name in _LATER_TIMES.items():
+        if column == "noticed" and row["detection_seconds"] is not None:  # The phases have the time that counts.
+            continue
         if row[column] is not None:
             found.append((name, f"after {format_seconds(row[column] - broke)}"))
-        elif column == "joined" and not is_route:
+        elif column == "joined" and not is_route and row["outcome"] != "formed":
             found.append((name, f"not within {format_seconds(row['seconds'])}"))
+        elif column == "resumed" and is_route and row["outcome"] == "open":
+            found.append((name, "none until the run ended"))
     if messages := traffic(row, "messages"):
         found.append(("messages", f"{messages:,}, with {traffic(row, 'bytes'):,} B"))
     found += [("pairs", format_cost(row)), ("avoidable", avoidable_cost(row))]
@@ -138,6 +147,9 @@ def facts(
         if len(most) > MAX_NAMED:
             parts.append(f"and {len(most) - MAX_NAMED:,} more")
         found.append(("lost at", ", ".join(parts)))
+    if causes:
+        ranked = Counter(causes).most_common()
+        found.append(("lost to", ", ".join(f"{reason_name(cause)} ({count:,})" for cause, count in ranked)))
     return found
 
 
@@ -167,11 +179,22 @@ def _describe_event(pairs: Sequence[Row], names: Names) -> str:
     return f"{pairs[0]['event']} from {_name(pairs[0]['source'], names)} {', and '.join(parts)}"
 
 
+def describe_waits(pieces: Sequence[Row], names: Names) -> Iterator[str]:
+    """Yield a line for each pair among these rows of `waits`, with its pieces in order of time."""
+    by_pair = defaultdict(list)
+    for piece in sorted(pieces, key=itemgetter("node", "client", "published", "began")):
+        during = f" in {piece['disruption']}" if piece["disruption"] else ""
+        text = f"{reason_name(piece['cause'])} {format_seconds(piece['seconds'])}{during}"
+        by_pair[piece["node"], piece["client"], piece["published"]].append(text)
+    for (node, client, _), texts in by_pair.items():
+        yield f"{client} at host {_name(node, names)} waited: {', then '.join(texts)}"
+
+
 def format_disruptions(rows: Sequence[Row], names: Names) -> Iterator[str]:
     """Yield a line for each row of `disruptions`."""
     width = max(len(row["id"]) for row in rows)
     for row in rows:
-        when = f"{row['broke']:7.2f} s  protocol {_duration(row['protocol_seconds']):>8}"
+        when = f"{row['broke']:7.2f} s  protocol {format_duration(row, 'protocol_seconds'):>8}"
         cost = format_cost(row)
         if row["lost_pairs"] and row["avoidable_pairs"] is not None:
             cost += f"; avoidable losses: {row['avoidable_pairs']:,}"

@@ -1,6 +1,7 @@
 """The metrics of one run or of several seeds as text. Over several runs, each is a mean with its 95 % interval."""
 
 import math
+import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -8,9 +9,18 @@ from typing import TYPE_CHECKING, Any
 from roamcast import validity
 from roamcast.analysis.comparison.confidence import Estimate, estimate
 from roamcast.analysis.definitions.reasons import WITHOUT_RADIO
-from roamcast.analysis.definitions.registry import BUILTIN_METRICS, FORMS, METRICS, SAFETY, Metric, with_counters
+from roamcast.analysis.definitions.registry import (
+    BUILTIN_METRICS,
+    FORMS,
+    METRICS,
+    SAFETY,
+    Metric,
+    bounds,
+    with_counters,
+)
 from roamcast.analysis.disruptions.text import costliest, describe
 from roamcast.analysis.io.catalog import flatten
+from roamcast.analysis.report.answers import Answer, answers, hosts_out_of_range
 from roamcast.analysis.report.setup_labels import setup_labels
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
@@ -19,22 +29,22 @@ if TYPE_CHECKING:
     from roamcast.analysis.io.run import Run
     from roamcast.analysis.metrics.result import RunResult
 
-# The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
+# The rows of the brief table, where a run has them. Violations and the metrics of plug-ins are added.
 HEADLINE = {
     *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_median", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
-    *("interruptions", "interruption_median", "interruption_worst", "interruption_resolution"),
+    *("interruptions", "interruption_median", "interruption_worst"),
     *("heal_tables", "heal_bound", "heal_late", "heal_never"),
     *("batteries_empty", "network_lifetime"),
 }
 # These rows are added where they are not zero.
-OCCASIONAL = ("delivered_late", "broadcast_share", "repairs", "roam_moves")
+OCCASIONAL = ("broadcast_share", "repairs", "roam_moves")
 # If hosts went down, the table starts with these rows.
 CHURN_HEADLINE = (
     *("host_churn", "link_churn", "return_wait_median", "return_ratio", "latency_all_p95"),
     *("ratio", "ratio_all"),
 )
-MAX_LOSS_ROWS = 3
+TEXT_WIDTH = 107  # characters of a line beside the headings
 MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"
 SAFETY_HOLDS = "Safety holds: no event was delivered twice, without being published, or without a subscription."
@@ -56,11 +66,13 @@ class Summary(Mapping[str, float]):
         setup: Sequence[str] = (),
         flows: Sequence[Sequence[str]] = (),
         disruption: str = "",
+        out_of_range: str = "",
     ) -> None:
         self.title = title
         self.setup = list(setup)  # protocol, payload and churn
         self.flows = flows  # `flow_table.cells` of a single run with workload.flows
         self.disruption = disruption  # `costliest_disruption` of a single run
+        self._out_of_range = out_of_range  # `hosts_out_of_range` of a single run
         self.notes = list(map(str, diagnostics))
         self.reports = list(reports)
         self.diagnostics = list(diagnostics)
@@ -82,6 +94,7 @@ class Summary(Mapping[str, float]):
             invalid=run.invalid_because,
             setup=setup,
             disruption=costliest_disruption(result.disruptions.to_dict("records"), run.hosts),
+            out_of_range=hosts_out_of_range(result.tables, run.hosts),
         )
 
     def __getitem__(self, key: str) -> float:
@@ -96,6 +109,16 @@ class Summary(Mapping[str, float]):
     def estimate(self, key: str) -> Estimate:
         """Return a metric's mean over the runs that have a value. Raises KeyError for an unknown key."""
         return estimate(n[key] for n in self.numbers)
+
+    def text(self, metric: Metric) -> str:
+        """Return a metric's mean with its unit, or the means of its bounds if they differ."""
+        value = format_estimate(self.estimate(metric.key), metric.form)
+        return format_bounds(*mean_bounds(self.numbers, metric.key), exact=value)
+
+    @property
+    def answers(self) -> list[Answer]:
+        """How much arrived, why the rest did not, and what would help, each as a `question` and its `text`."""
+        return answers(self, self._out_of_range)
 
     @property
     def correct(self) -> bool:
@@ -129,7 +152,7 @@ class Summary(Mapping[str, float]):
         return [item.text for item in self.diagnostics if item.code == "left-tree"]
 
     def brief_rows(self) -> list[Row]:
-        """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
+        """Return about a dozen rows: delivery, interruptions, latency and cost."""
         known = [m for m in with_counters(self) if m.key in self and not math.isnan(self[m.key])]
         headline = HEADLINE
         if self.has_churn:
@@ -138,23 +161,15 @@ class Summary(Mapping[str, float]):
         if self.no_subscriber_stayed_up:
             headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
         headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
+        if self.get("interruptions") == 0:
+            headline.add("interruption_resolution")
         rows = []
-        losses = []
         for metric in known:
             is_violation = metric.key in SAFETY and self[metric.key]
             is_wanted = metric.key in headline or metric not in BUILTIN_METRICS or is_violation
             if is_wanted and _is_shown(metric, self.estimate(metric.key)):
                 rows.append(self._row(metric))
-            if metric in BUILTIN_METRICS and metric.section == "Lost" and self[metric.key]:
-                losses.append(metric)
-        losses.sort(key=lambda m: -self[m.key])
-        if len(losses) <= MAX_LOSS_ROWS:
-            return [*rows, *map(self._row, losses)]
-        frequent = losses[: MAX_LOSS_ROWS - 1]
-        rare = losses[MAX_LOSS_ROWS - 1 :]
-        rest = estimate(sum(numbers[m.key] for m in rare) for numbers in self.numbers)
-        others = "Lost", f"{len(rare)} other reasons", format_estimate(rest, "count"), ""
-        return [*rows, *map(self._row, frequent), others]
+        return rows
 
     def rows(self) -> list[Row]:
         """Return the rows of the full table."""
@@ -166,7 +181,7 @@ class Summary(Mapping[str, float]):
             metric = replace(metric, label=OBSERVED_BOUND, description="from the contacts that the nodes observed")
         if metric.section == "Lost":
             metric = replace(metric, description=self._loss_description(metric))
-        return metric.section, metric.label, format_estimate(value, metric.form), self._explanation(metric, value)
+        return metric.section, metric.label, self.text(metric), self._explanation(metric, value)
 
     def _loss_description(self, metric: Metric) -> str:
         """Return the main clause of a loss reason's description. Without radio links, some reasons say less."""
@@ -199,16 +214,21 @@ class Summary(Mapping[str, float]):
         return _under_heading("By seed", lines)
 
     def table(self, brief: bool = False, with_warnings: bool = True) -> str:
-        """Return the table as plain text. A `brief` one has `brief_rows`, and omits the single seeds and `infos`."""
+        """Return the table as plain text. A `brief` one has `brief_rows`, and omits the costliest disruption,
+        the single seeds and `infos`.
+        """
         rows = self.brief_rows() if brief else self.rows()
         lines = [self.title]
         if self.setup:
             lines += _under_heading("Setup", ["; ".join(self.setup)])
+        for question, text in self.answers:
+            lines += _under_heading(question, textwrap.wrap(text, TEXT_WIDTH, break_on_hyphens=False))
         lines += _metric_lines(rows)
         has_few_flows = len(self.flows[1:]) <= MAX_BRIEF_FLOWS
         if self.flows and (has_few_flows or not brief):
             lines += _under_heading("By flow", align(self.flows))
-        lines += _under_heading("Costliest", self.disruption.splitlines())
+        if not brief:
+            lines += _under_heading("Costliest", self.disruption.splitlines())
         lines += _under_heading("Routing", self.routing)
         lines.append(f"{'Verdict':<12} {SAFETY_HOLDS if self.correct else SAFETY_VIOLATED}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
@@ -238,7 +258,7 @@ def costliest_disruption(rows: Sequence[Mapping[str, Any]], names: Mapping[int, 
     row = ranked[0]
     text = f"{row['id']}: {describe(row, names)} at {row['broke']:.1f} s"
     if (row["protocol_seconds"] or 0) > 0:
-        text += f"; the protocol took {format_seconds(row['protocol_seconds'])}"
+        text += f"; the protocol took {format_duration(row, 'protocol_seconds')}"
     text += f"\npairs: {format_cost(row)}"
     if row["avoidable_pairs"] is not None and row["avoidable_pairs"] < row["lost_pairs"]:
         text += f"; {int(row['avoidable_pairs']) or 'none'} of the losses were avoidable"
@@ -327,6 +347,31 @@ def format_seconds(x: float) -> str:
     """Return a time with three significant digits, in ms or s."""
     factor, unit = _time_unit(x)
     return f"{x * factor:z,.{_decimals(x * factor)}f}{unit}"
+
+
+def mean_bounds(runs: Iterable[Mapping[str, float]], key: str) -> tuple[float, float]:
+    """Return the means of a metric's two `bounds`, over the runs that have it."""
+    known = [both for numbers in runs if not math.isnan((both := bounds(numbers, key))[0])]
+    if not known:
+        return math.nan, math.nan
+    return sum(least for least, _ in known) / len(known), sum(most for _, most in known) / len(known)
+
+
+def format_bounds(least: float, most: float, exact: str) -> str:
+    """Return a duration as the range between its bounds (s), or as the text `exact` if they agree or are NaN."""
+    if math.isinf(most):
+        return f"at least {format_seconds(least)}"
+    if not least < most or format_seconds(least) == format_seconds(most):
+        return exact
+    return f"{format_seconds(least)} to {format_seconds(most)}" if least else f"at most {format_seconds(most)}"
+
+
+def format_duration(row: Mapping[str, Any], column: str) -> str:
+    """Return a column of `interruptions` or of `disruptions` with its bounds, or "unknown"."""
+    numbers = {key: value for key in (column, f"{column}_min", f"{column}_max") if (value := row.get(key)) is not None}
+    if math.isnan(numbers.get(column, math.nan)):
+        return "unknown"
+    return format_bounds(*bounds(numbers, column), exact=format_seconds(numbers[column]))
 
 
 def _time_unit(x: float) -> tuple[float, str]:

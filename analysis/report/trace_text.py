@@ -147,7 +147,7 @@ def _describe_receptions(sent: Transmission, names: Names) -> Iterator[str]:
 
 def _describe_outcome(outcome: Outcome, names: Names) -> str:
     during = f"; during {outcome['disruption']}" if outcome.get("disruption") else ""
-    budget = f"; budget: {outcome['part']}" if outcome.get("part") else ""
+    budget = f"; cause: {outcome['part']}" if outcome.get("part") else ""
     return _describe_fate(outcome, names) + budget + during
 
 

@@ -22,9 +22,9 @@ filters AS (
 candidates AS (
     SELECT
         run_id, event, node, client, source, published, start, due,
-        sort_array(collect_list(struct(since, known_until, wanted_until))) AS spans
+        sort_array(collect_list(struct(since, wanted_since, known_until, wanted_until))) AS spans
     FROM events JOIN filters USING (run_id) JOIN subscriptions USING (run_id, hash)
-    WHERE filter_matches(constraints, attributes) AND since <= due AND wanted_until >= start
+    WHERE filter_matches(constraints, attributes) AND wanted_since <= due AND wanted_until >= start
     GROUP BY ALL
 ),
 pairs AS (
@@ -42,4 +42,5 @@ SELECT
 FROM pairs LEFT JOIN arrivals USING (run_id, event, node, client)
 -- Together, the client's matching subscriptions leave no gap between `start` and `due`.
 WHERE due <= aggregate(spans, start, (covered, span) ->
-    if(span.since <= covered, greatest(covered, if(node_down, span.wanted_until, span.known_until)), covered))
+    if(if(node_down, span.wanted_since, span.since) <= covered,
+        greatest(covered, if(node_down, span.wanted_until, span.known_until)), covered))

@@ -4,6 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
+import pyarrow.compute as pc
+
 from roamcast.analysis.errors import AnalysisError, file_errors
 from roamcast.analysis.io import catalog
 from roamcast.analysis.io.catalog import RunSummary
@@ -44,3 +46,8 @@ def outcomes_of(tables: RunTables, event: str) -> list[dict[str, Any]]:
     rows = read_records(tables, "outcomes", sample.COLUMNS[1:], [event])
     outcomes = [dict(zip(sample.COLUMNS, (event, *row), strict=True)) for _, row in rows]
     return sorted(outcomes, key=lambda outcome: (outcome["node"], outcome["client"]))
+
+
+def waits_of(tables: RunTables, event: str) -> list[dict[str, Any]]:
+    """Return the rows of `waits` for an event. Raises OSError."""
+    return [row for batch in tables.batches("waits") for row in batch.filter(pc.field("event") == event).to_pylist()]

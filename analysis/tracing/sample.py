@@ -49,13 +49,13 @@ def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:
     return list({row["id"]: row for row in [*costliest(rows), *rows]}.values())
 
 
-def losses_by_disruption(tables: RunTables) -> defaultdict[str | None, Counter[int]]:
-    """Return the number of `lost_pairs` by the disruption's id and the subscriber's host."""
-    losses: defaultdict[str | None, Counter[int]] = defaultdict(Counter)
-    for batch in lost_pairs(tables, ["disruption", "node"]):
-        counts = batch.group_by(["disruption", "node"]).aggregate([([], "count_all")]).sort_by("node")
+def losses_by_disruption(tables: RunTables, column: str = "node") -> defaultdict[str | None, Counter[Any]]:
+    """Return the number of `lost_pairs` by the disruption's id and the values of another column."""
+    losses: defaultdict[str | None, Counter[Any]] = defaultdict(Counter)
+    for batch in lost_pairs(tables, ["disruption", column]):
+        counts = batch.group_by(["disruption", column]).aggregate([([], "count_all")]).sort_by(column)
         for row in counts.to_pylist():
-            losses[row["disruption"]][row["node"]] += row["count_all"]
+            losses[row["disruption"]][row[column]] += row["count_all"]
     return losses
 
 

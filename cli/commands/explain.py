@@ -47,7 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast import analysis
     from roamcast.analysis.errors import file_errors
-    from roamcast.analysis.report import trace_text
+    from roamcast.analysis.report import sequence_text, trace_text
     from roamcast.analysis.sequences.replacements import KINDS
     from roamcast.analysis.tracing import lookup
 
@@ -79,6 +79,7 @@ def run(args: Arguments) -> int:
         else:
             trace = lookup.find_trace(runs, args.subject)
             print_lines(trace_text.format_trace(trace, lookup.outcomes_of(tables, args.subject), _names(runs)))
+            print_lines(sequence_text.describe_waits(lookup.waits_of(tables, args.subject), _names(runs)))
     return 0
 
 
@@ -157,14 +158,14 @@ def _print_overview(runs: Sequence[RunSummary], path: str) -> None:
 
 def _print_interruptions(history: History, limit: int | None = None) -> None:
     """List the interruptions, or the first `limit`, with the longest first."""
-    from roamcast.analysis.report.text import format_seconds
+    from roamcast.analysis.report.text import format_duration, format_seconds
 
     rows = history.tables.read("interruptions").sort_by([("seconds", "descending")]).to_pylist()
     listed = rows[:limit]
     part = f"of which the {limit} longest" if len(listed) < len(rows) else "the longest first"
     lines = [f"Interruptions ({len(rows):,}, {part}):" if rows else "No flow was interrupted."]
     for row in listed:
-        duration = "unknown" if row["seconds"] is None else format_seconds(row["seconds"])
+        duration = format_duration(row, "seconds")
         flow = f"from host {history.name(row['source'])} to {row['client']} at host {history.name(row['node'])}"
         spacing = f", with an event every {format_seconds(row['resolution'])}" if row["resolution"] else ""
         during = f"; during {row['disruption']}" if row["disruption"] else ""
@@ -174,19 +175,20 @@ def _print_interruptions(history: History, limit: int | None = None) -> None:
 
 
 def _print_budget(history: History) -> None:
-    """List the parts of the budget that have a loss or a delay, and name those that the run does not show."""
-    from roamcast.analysis.definitions.reasons import PARTS
+    """List the causes that have a loss or a delay, and name those that the run does not show."""
+    from roamcast.analysis.definitions.reasons import CAUSES, reason_name
     from roamcast.analysis.report.text import format_seconds
 
     rows = history.tables.read("budget").to_pylist()
     if not (costly := [row for row in rows if row["lost_pairs"] or row["delay_seconds"]]):
         return
-    print(f"{'Budget:':<13} {'lost':>7} {'held up':>8} {'delay':>9}")
+    print(f"{'Budget:':<17} {'lost':>7} {'held up':>8} {'delay':>9}")
     for row in costly:
-        numbers = f"{row['lost_pairs']:>7,} {row['delayed_pairs']:>8,} {format_seconds(row['delay_seconds']):>9}"
-        print(f"  {row['part']:<11} {numbers}  {PARTS[row['part']]}")
-    if untold := [row["part"] for row in rows if row["lost_pairs"] is None]:
-        print(f"  This run does not show the parts {', '.join(untold)}.")
+        lost, delayed = ("-" if row[key] is None else f"{row[key]:,}" for key in ("lost_pairs", "delayed_pairs"))
+        delay = "-" if row["delay_seconds"] is None else format_seconds(row["delay_seconds"])
+        print(f"  {reason_name(row['part']):<15} {lost:>7} {delayed:>8} {delay:>9}  {CAUSES[row['part']]}")
+    if untold := [reason_name(row["part"]) for row in rows if row["lost_pairs"] is None]:
+        print(f"  This run does not show the causes {', '.join(untold)}.")
 
 
 def _print_disruptions(history: History, path: str, limit: int | None = None) -> None:
@@ -264,6 +266,8 @@ def _print_facts(history: History, disruption: Row) -> None:
     names = history.run.hosts
     steps = of_disruption(history, disruption["id"])
     losses = sample.losses_by_disruption(history.tables)[disruption["id"]]
-    print_lines(f"{name:<12} {value}" for name, value in sequence_text.facts(disruption, losses, names, steps))
+    causes = sample.losses_by_disruption(history.tables, "part")[disruption["id"]]
+    facts = sequence_text.facts(disruption, losses, names, steps, causes)
+    print_lines(f"{name:<12} {value}" for name, value in facts)
     events = sequence_text.describe_events(sample.pairs_of(history.tables, disruption["id"]), names, MAX_EVENTS)
     print_lines(f"  {line}" for line in events)

@@ -15,9 +15,10 @@ from roamcast.analysis.comparison.compare import Comparison, MetricDifference
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.comparison.groups import RunGroup, factors
 from roamcast.analysis.comparison.relevant_metrics import BRIEF_METRICS
-from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.analysis.definitions.reasons import CAUSES, OUT_OF_RANGE, reason_name
 from roamcast.analysis.definitions.registry import BY_KEY, HIGHER
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.io.study_table import label_of
 from roamcast.analysis.report.studies import comparison_table, loss_tables
 from roamcast.analysis.report.studies.comparison import ComparisonReport
 from roamcast.diagnostics import Diagnostic
@@ -36,6 +37,7 @@ DEFAULT_SEEDS = "1-10"
 # If fewer pairs than this share were avoidably lost, time ranks the variants in place of delivery.
 MIN_LOST_SHARE = 0.001
 MIN_PART_SHARE = 0.15  # A part of the budget gets its remedies tried if it has this share of the losses or the delay.
+HIDDEN_PARTS = {"detection", "search", "routes"}  # Without a tree, their delay is `unknown`.
 DELIVERY_METRICS = ("ratio", "ratio_all")
 
 
@@ -76,7 +78,7 @@ class Draft(NamedTuple):
 
 
 class Advice(SweepResults):
-    """The results of `advise`. They print as the budget and the ranked table.
+    """The results of `advise`. They print as the conclusion, the ranked table and the budget.
 
     Attributes:
         metric: The key of the metric that ranks the variants.
@@ -97,7 +99,7 @@ class Advice(SweepResults):
             for block in comparison_table.blocks(report.comparisons)
         ]
         ranked = [one for block in self._blocks for one in block]
-        conclusions = [f"Ranked by {BY_KEY[self.metric].name}.", *map(one_line, map(self._conclusion, self._blocks))]
+        conclusions = [*map(one_line, map(self._conclusion, self._blocks)), f"Ranked by {BY_KEY[self.metric].name}."]
         self.ranking: ComparisonReport = replace(report, comparisons=ranked, conclusions=conclusions)
 
     def __repr__(self) -> str:
@@ -107,13 +109,13 @@ class Advice(SweepResults):
         return f'<pre style="white-space: pre">{html.escape(self.brief())}</pre>'
 
     def brief(self) -> str:
-        """Return the budget, the variants, their ranked differences and the conclusion as text."""
+        """Return the conclusion, the variants' ranked differences, the budget and the variants' settings as text."""
         budget = loss_tables.budget([block[0].left for block in self._blocks])
-        sections = [comparison_table.as_text(budget)] if budget.headings else []
+        sections = [self.ranking.brief()]
+        if budget.headings:
+            sections.append(comparison_table.as_text(budget))
         if self._tried:
             sections.append("\n".join(["Variants:", *map(_describe, self._tried)]))
-        sections.append(self.ranking.brief())
-        sections.append("\n".join(self.ranking.conclusions))
         return "\n\n".join(sections)
 
     def write_report(self, path: str | Path, warnings: Sequence[str] = ()) -> None:
@@ -139,23 +141,27 @@ class Advice(SweepResults):
         if shares:
             part = max(shares, key=shares.__getitem__)
             cost = "losses" if is_about_losses else "delay"
-            sentences.append(f"Of the avoidable {cost}, the largest part is {part} ({100 * shares[part]:.0f} %).")
-        verdicts = {
-            one.right.runs[0].value("label"): row.verdict
-            for one in block
-            if (row := self._row(one)) and self._gain(one) > 0
-        }
-        sure = [label for label, verdict in verdicts.items() if verdict in (compare.DIFFERS, compare.CONSTANT)]
-        undecided = [
-            label for label, verdict in verdicts.items() if verdict in (compare.INCONCLUSIVE, compare.UNTESTED)
-        ]
-        if sure:
-            sentences.append(f"What helps: {'; '.join(sure)}.")
+            largest = f"{reason_name(part)} ({100 * shares[part]:.0f} %)"
+            sentences.append(f"Apart from hosts out of range, the largest cause of {cost} is {largest}.")
+        helpful = []
+        undecided = 0
+        for comparison in block:
+            row = self._row(comparison)
+            if row is None or self._gain(comparison) < _least_gain(row):
+                continue
+            if row.verdict in (compare.DIFFERS, compare.CONSTANT):
+                helpful.append(comparison.right.runs[0].value("label"))
+            elif row.verdict != compare.SIMILAR:
+                undecided += 1
+        sentences.append(f"What helps: {'; '.join(helpful)}." if helpful else "No variant is shown to help.")
         if undecided:
-            sentences.append(f"What may help, as more seeds would tell: {'; '.join(undecided)}.")
-        if not sure and not undecided:
-            sentences.append("No variant helps.")
+            sentences.append(f"The gain of {undecided} of the variants may be chance, as more seeds would tell.")
         return " ".join(sentences)
+
+
+def _least_gain(row: MetricDifference) -> float:
+    """Return the gain below which a variant is not worth a change."""
+    return MIN_LOST_SHARE if row.metric.form == "share" else compare.RELATIVE_MARGIN * abs(row.left.mean)
 
 
 def check_metric(metric: str | None) -> None:
@@ -174,7 +180,7 @@ def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | N
     results = sweep(study)
     if not results.runs:
         raise AnalysisError(f"every run failed; {results.failed[0]}")
-    first = results.where(label=study.settings[0].label.partition(": ")[0])
+    first = results.where(label=label_of(study.settings[0].label))
     baselines = [RunGroup(label, setting.runs) for label, setting in first.settings().items()]
     if metric and not any(baseline.values(metric) for baseline in baselines):
         raise AnalysisError(f"`metric=`: the baseline's runs have no value for {metric}; choose another one")
@@ -195,7 +201,8 @@ def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | N
 def large_parts(baselines: Sequence[RunGroup]) -> set[str]:
     """Return the parts of the budget that have much of a baseline's avoidable losses, or of its delay."""
     budgets = (_avoidable_shares(baseline, quantity) for baseline in baselines for quantity in ("lost", "delay"))
-    return {part for shares in budgets for part, share in shares.items() if share >= MIN_PART_SHARE}
+    parts = {part for shares in budgets for part, share in shares.items() if share >= MIN_PART_SHARE}
+    return parts | HIDDEN_PARTS if "unknown" in parts else parts
 
 
 def suitable_variants(draft: Draft, parts: set[str]) -> Iterator[Variant]:
@@ -221,8 +228,8 @@ def _default_metric(baselines: Sequence[RunGroup]) -> str:
 
 
 def _avoidable_shares(baseline: RunGroup, quantity: str) -> dict[str, float]:
-    """Return each part's share of what was avoidable of this quantity, which is "lost" or "delay"."""
-    means = {part: _mean(baseline, f"budget_{quantity}_{part}") for part in PARTS if part != "unavoidable"}
+    """Return each cause's share of this quantity, which is "lost" or "delay". No variant brings hosts into range."""
+    means = {part: _mean(baseline, f"budget_{quantity}_{part}") for part in CAUSES if part != OUT_OF_RANGE}
     costs = {part: mean for part, mean in means.items() if mean > 0}
     return {part: cost / sum(costs.values()) for part, cost in costs.items()}
 

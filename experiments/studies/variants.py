@@ -54,7 +54,7 @@ def _remedies(node: Mapping[str, Any]) -> Iterator[Variant]:
         yield Variant("quicker beacons", scaled("hello_interval", 0.5), ("detection", "return"))
         yield Variant("neighbors at first beacon", {"hello_up": 1}, ("return",))
         yield Variant("slower beacons", scaled("hello_interval", 2), ("congestion",))
-    yield Variant("durable subscriptions", {}, ("return",), workload={"catch_up": True})
+    yield Variant("durable subscriptions", {}, ("subscriber_down", "return"), workload={"catch_up": True})
     yield Variant("quicker hellos", scaled("olsr_hello_interval", 0.5), ("detection", "return"))
     yield Variant("link reports", {"olsr_link_reports": True}, ("detection",))
     yield Variant("shorter wait for replies", scaled("request_wait", 0.5), ("search",))

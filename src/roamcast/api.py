@@ -258,7 +258,7 @@ def advise(
 ) -> Advice:
     """Sweep a scenario and [variants of it](../how-to/simulate/advice.md), and return `Results` that rank them.
 
-    They print as the budget and the ranked table. Their `ranking` is a `ComparisonReport`, the most helpful variant
+    They print as what helps, the ranking and the budget. Their `ranking` is a `ComparisonReport`, the most helpful variant
     first, and `metric` the key that ranks them. `options` and the errors are those of `sweep`.
 
     Args:

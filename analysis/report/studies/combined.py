@@ -23,7 +23,7 @@ from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.points import MAX_LINES, Chart, is_ordered
 from roamcast.analysis.report.studies import axes, comparison_table, key_labels, loss_tables, worst_disruptions
 from roamcast.analysis.report.studies.comparison_table import Cell, Row, Table
-from roamcast.analysis.report.text import Summary, format_estimate
+from roamcast.analysis.report.text import Summary, mean_bounds
 from roamcast.diagnostics import Diagnostic
 
 LISTED = (
@@ -60,9 +60,9 @@ def write_runs(summary: Summary, runs: Sequence[RunSummary], failed: Sequence[st
     """Write the report of runs that differ only in their seed, and name the `failed` ones. Raises AnalysisError."""
     rows = []
     for metric in with_counters(summary):
-        if metric.key in summary and (mean := summary.estimate(metric.key)).runs:
+        if metric.key in summary and summary.estimate(metric.key).runs:
             values = [format_cell(numbers[metric.key], metric.form) for numbers in summary.numbers]
-            cells = list(map(Cell, [format_estimate(mean, metric.form), *values]))
+            cells = list(map(Cell, [summary.text(metric), *values]))
             rows.append(Row(f"{metric.section}: {metric.label}", cells))
     footnote = "Means have 95 % confidence intervals (Student's t) over the seeds that have a value."
     table = Table("All metrics", ["mean", *(f"seed {seed}" for seed in summary.seeds)], [rows], [footnote], ["metric"])
@@ -226,12 +226,16 @@ def _figures(groups: Sequence[RunGroup], runs: Runs, styles: line_styles.RunStyl
     for metric in shown_metrics([*HEADLINE_METRICS, *following_keys(runs)], groups):
         key = metric.key
         heading = metric.name[0].upper() + metric.name[1:]
+        caption = metric.description
+        least, most = mean_bounds((run.metrics for run in runs), key)
+        if least < most:
+            caption += "; lost events time it only roughly, so judge it by the ranges in the table"
         chart = axes.chart_runs(runs, key, None, (), None, styles) if differs_in_keys else None
         if chart is not None and is_ordered(chart.points["x"]):
             for part, suffix in _parts(chart):
-                yield Figure(heading, key + suffix, charts.metric_against_key(part), metric.description)
+                yield Figure(heading, key + suffix, charts.metric_against_key(part), caption)
         else:
-            yield Figure(heading, key, metric_by_group(metric, groups, styles), metric.description)
+            yield Figure(heading, key, metric_by_group(metric, groups, styles), caption)
 
 
 def _parts(chart: Chart) -> Iterator[tuple[Chart, str]]:

@@ -18,6 +18,7 @@ from roamcast.analysis.report import means, out_file
 from roamcast.analysis.report.line_styles import RunStyles
 from roamcast.analysis.report.studies import comparison_table
 from roamcast.analysis.report.studies.comparison_table import as_text
+from roamcast.analysis.report.studies.conclusion import conclusions
 from roamcast.analysis.report.text import notes_cell
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
@@ -35,15 +36,19 @@ class ComparisonReport:
     styles: RunStyles
     failed: Sequence[str] = ()  # a line for each run that is left out
     trend_comparisons: Sequence[Comparison] = ()
-    conclusions: Sequence[str] = ()  # paragraphs above the results in HTML
+    conclusions: Sequence[str] = ()  # in place of those that follow from the verdicts
 
     def __repr__(self) -> str:
         table = comparison_table.build(self.comparisons, self.trend_comparisons)
         return "\n".join([as_text(table), *(one_line(item.format()) for item in self.diagnostics)])
 
     def brief(self) -> str:
-        """Return the short table with which `sweep` ends: the differences in a few metrics, with the same verdicts."""
-        return as_text(comparison_table.build(self.comparisons, self.trend_comparisons, BRIEF_METRICS))
+        """Return the text with which `sweep` ends: the conclusion, and a few metrics with the same verdicts."""
+        table = comparison_table.build(self.comparisons, self.trend_comparisons, BRIEF_METRICS)
+        return "\n".join([*self._conclusions(), "", as_text(table)])
+
+    def _conclusions(self) -> Sequence[str]:
+        return self.conclusions or conclusions(self.comparisons)
 
     def _repr_html_(self) -> str:
         return f'<pre style="white-space: pre">{html.escape(repr(self))}</pre>'
@@ -64,6 +69,7 @@ class ComparisonReport:
     def differences(self) -> pd.DataFrame:
         """Return a row per comparison and metric (`key`), with `difference`, `low`, `high`, `p_holm` and `verdict`.
 
+        The interval is the one that the verdict used, after Holm's correction. An end without a limit is missing.
         `of` is the baseline's label and `left` its mean; `and` and `right` are those of the other group.
         """
         return pd.DataFrame(_records(self.comparisons))
@@ -84,7 +90,7 @@ class ComparisonReport:
             from roamcast.analysis.report.studies import combined
 
             tested = self.comparisons, self.trend_comparisons
-            combined.write_comparison(*tested, self.diagnostics, self.styles, self.failed, path, self.conclusions)
+            combined.write_comparison(*tested, self.diagnostics, self.styles, self.failed, path, self._conclusions())
         elif path.suffix == ".tex":
             out_file.write_text(path, self.to_latex())
         elif path.suffix == ".json":
@@ -154,5 +160,6 @@ def _record(row: MetricDifference) -> dict[str, Any]:
     record = means.describe(row.metric)
     for name, side in (("left", row.left), ("right", row.right)):
         record |= {name: side.mean, f"{name}_half": side.half if side.runs > 1 else None, f"{name}_runs": side.runs}
-    record |= dict(zip(("difference", "low", "high", "p"), row.difference))
+    for name, value in zip(("difference", "low", "high", "p"), row.difference, strict=False):
+        record[name] = math.nan if math.isinf(value) else value
     return means.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})

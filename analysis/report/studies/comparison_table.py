@@ -21,6 +21,7 @@ from roamcast.analysis.report.text import (
     format_seconds,
     has_observed_bound,
     largest_clock_error,
+    mean_bounds,
 )
 from roamcast.topologies.scenario.errors import one_line
 
@@ -35,7 +36,7 @@ _MARKS = {  # The symbol and the legend of each verdict.
     compare.DIFFERS: ("*", "differs significantly"),
     compare.INCONCLUSIVE: (
         "?",
-        "inconclusive: after the correction, the interval is too wide to tell; add repetitions",
+        "inconclusive: the interval is too wide to tell; add repetitions, or denser events for a range",
     ),
     compare.SIMILAR: (
         "~",
@@ -48,6 +49,7 @@ _LATEX_ESCAPES = str.maketrans(
     {character: f"\\{character}" for character in "&%$#_{}"}
     | {character: f"${character}$" for character in "<>|"}
     | {"\\": r"\textbackslash{}", "~": r"\~{}", "^": r"\^{}", "±": r"$\pm$"}
+    | {"≥": r"$\geq$", "∞": r"$\infty$"}
 )
 # After a line break or a rule, [ and * would begin its argument. Two hyphens would merge into a dash.
 _LATEX_SYNTAX = re.compile(r"^ *[\[*]|-(?=-)")
@@ -124,7 +126,7 @@ def blocks(comparisons: Sequence[Comparison]) -> list[list[Setting]]:
 def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), brief: Sequence[str] = ()) -> Table:
     """Return a row per setting and trend, and a column per metric. A single pair also gets a row with its differences.
 
-    With `brief`, the table has only these metrics, and gives differences in place of all means but the baselines'.
+    With `brief`, the table has only these metrics, and gives each mean with its difference from the baseline.
     """
     settings = blocks(comparisons)
     groups = [setting.group for block in settings for setting in block]
@@ -135,7 +137,7 @@ def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), 
     keys = _key_columns(settings)
 
     def row(setting: Setting) -> Row:
-        cell_of = Column.difference if brief and setting.comparison else Column.mean
+        cell_of = Column.mean_and_difference if brief and setting.comparison else Column.mean
         cells = [cell_of(column, setting) for column in columns]
         values = [key_labels.value_text(setting.group.runs[0], key, runs) for key in keys]
         return Row(setting.group.label, cells, values)
@@ -204,7 +206,7 @@ def as_latex(table: Table) -> str:
         return text
 
     def number(text: str) -> str:
-        return text.translate(_LATEX_ESCAPES).replace("-", "$-$")
+        return text.translate(_LATEX_ESCAPES).replace("-", "$-$").replace("–", "--")
 
     lines = [r"% Needs \usepackage{booktabs}", *(f"% {one_line(line)}" for line in (table.title, *table.notes))]
     label_headings = table.label_headings()
@@ -238,9 +240,25 @@ class Column:
         value, _, interval = text.partition(" ")
         if mean.runs == 1:
             interval = ""
+        if span := self._range(setting.group):
+            value, interval = span, ""
         if mean.runs < len(setting.group.repetitions):
             interval += f" ({mean.runs} of {len(setting.group.repetitions)} runs)"
         return Cell(value, interval.strip(), _mark(setting.difference(self._metric)))
+
+    def _range(self, group: RunGroup) -> str:
+        """Return the means of a duration's two bounds, or "" if they agree."""
+        least, most = mean_bounds((run.metrics for run in group.runs), self._metric.key)
+        if math.isinf(most):
+            return f"≥{self._number(least, least)}"
+        if not least < most or self._number(least, most) == self._number(most, most):
+            return ""
+        return f"{self._number(least, most)}–{self._number(most, most)}"
+
+    def mean_and_difference(self, setting: Setting) -> Cell:
+        change = self.difference(setting)
+        beside = "" if change.value == "-" else f"({change._replace(mark='')})"
+        return Cell(self.mean(setting).value, beside, change.mark)
 
     def difference(self, setting: Setting) -> Cell:
         row = setting.difference(self._metric)
@@ -253,6 +271,8 @@ class Column:
 
     def _number(self, value: float, scale: float) -> str:
         """Return a value with the decimals that give `scale` three significant digits, or one for a percentage."""
+        if math.isinf(value):
+            return "∞" if value > 0 else "-∞"
         scale = abs(scale * self._factor)
         if self._metric.form == "share":
             digits = 1
@@ -315,9 +335,11 @@ def _notes(
     test_count = comparisons[0].test_count
     if test_count > 1:
         method += f", Holm's correction for {test_count} tests"
+    if any(set("≥–") & set(cell.value) for block in rows for row in block for cell in row.cells):
+        yield "A range has the bounds of a duration that lost events do not time exactly. The verdict holds for both."
     if trends:
         yield f"A trend is the change along a fitted line (Holm's correction for {trends[0].test_count} tests)."
-    yield f"{'Differences from' if is_brief else 'Compared with'} {baseline} ({method}):"
+    yield f"{'In parentheses are the differences from' if is_brief else 'Compared with'} {baseline} ({method}):"
 
     marks = {cell.mark for block in rows for row in block for cell in row.cells}
     yield from (f"  {mark} {legend}" for mark, legend in _MARKS.values() if mark in marks)

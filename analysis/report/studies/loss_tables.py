@@ -1,11 +1,11 @@
-"""Tables of each setting's losses: by the parts of the budget, and by reason. Either may have no column."""
+"""Tables of each setting's losses: by cause, and by reason. Either may have no column."""
 
 import math
 from collections.abc import Sequence
 
 from roamcast.analysis.comparison.confidence import estimate
 from roamcast.analysis.comparison.groups import RunGroup
-from roamcast.analysis.definitions.reasons import PARTS, REASONS
+from roamcast.analysis.definitions.reasons import CAUSES, REASONS, reason_name
 from roamcast.analysis.report.page import format_cell
 from roamcast.analysis.report.studies.comparison_table import Cell, Row, Table
 from roamcast.analysis.report.text import format_value
@@ -14,9 +14,8 @@ _QUANTITIES = {"lost": ("lost pairs", "count"), "delay": ("summed delay", "secon
 
 
 def budget(groups: Sequence[RunGroup]) -> Table:
-    """Return the means of the lost pairs and of the delay, with a column for each part that has some."""
-
-    parts = [part for part in PARTS if any(_has_cost(group, part) for group in groups)]
+    """Return the means of the lost pairs and of the delay, with a column for each cause that has some."""
+    parts = [part for part in CAUSES if any(_has_cost(group, part) for group in groups)]
     blocks = []
     for quantity, (name, form) in _QUANTITIES.items():
         rows = []
@@ -24,8 +23,10 @@ def budget(groups: Sequence[RunGroup]) -> Table:
             cells = [Cell(_mean_text(group, f"budget_{quantity}_{part}", form)) for part in parts]
             rows.append(Row(f"{name}, {group.label}", cells, (name, group.label)))
         blocks.append(rows)
-    notes = [f"{part}: {PARTS[part]}" for part in parts]
-    return Table("Budget of a mean run", parts, blocks, notes, ("", "setting"))
+    notes = [f"{reason_name(part)}: {CAUSES[part]}" for part in parts]
+    return Table(
+        "Budget of a mean run, over all subscribers", list(map(reason_name, parts)), blocks, notes, ("", "setting")
+    )
 
 
 def _has_cost(group: RunGroup, part: str) -> bool:
@@ -49,10 +50,10 @@ def reasons(groups: Sequence[RunGroup]) -> Table:
     for group in groups:
         cells = [Cell(format_cell(_lost_share(group, reason), "share")) for reason in found]
         rows.append(Row(group.label, cells))
-    names = [reason.replace("_", " ") for reason in found]
+    names = list(map(reason_name, found))
     notes = ["Each number is the mean share of the expected deliveries that did not arrive in time for this reason."]
     notes += [f"{name}: {REASONS[reason]}" for name, reason in zip(names, found)]
-    return Table("Why events were lost", names, [rows], notes, ["setting"])
+    return Table("Why events were lost at hosts that stayed up", names, [rows], notes, ["setting"])
 
 
 def _lost_share(group: RunGroup, reason: str) -> float:

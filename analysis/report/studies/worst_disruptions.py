@@ -9,6 +9,7 @@ from roamcast.analysis.disruptions.text import costliest
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.report import sequence_text
+from roamcast.analysis.report.text import format_duration
 from roamcast.diagnostics import Diagnostic
 from roamcast.migrations.tables import version_of
 
@@ -25,6 +26,10 @@ class Disruption(NamedTuple):
     @property
     def title(self) -> str:
         return sequence_text.title(self.row, dict(enumerate(self.run.keys.get("hosts.names", ()))))
+
+    @property
+    def protocol_time(self) -> str:
+        return format_duration(self.row, "protocol_seconds")
 
     def command(self, path: str = "") -> str:
         """Return the command for the current folder. `path` replaces that of the study or of the run's tables."""

@@ -16,7 +16,7 @@
   const nameOf = (item) => item.id ?? `${item.event}-${item.node}-${item.client}`;
   function addressed() {
     const wanted = new URLSearchParams(location.search).get("show");
-    return [...data.disruptions, ...data.losses, ...data.slow].find((item) => nameOf(item) === wanted) ?? null;
+    return [...data.disruptions, ...data.losses, ...data.slow].find((item) => nameOf(item) === wanted || item.steps?.includes(wanted)) ?? null;
   }
 
   player.select = (item) => {
@@ -35,7 +35,10 @@
     player.selection = item;
     updateCard();
     if (!item) return player.draw();
-    if (item.kind) window.scrollTo(0, 0); // the map is sized to fill the first screen
+    if (item.kind) {
+      window.scrollTo(0, 0); // in a wide window, the map and the card are sized to fill the first screen
+      if (card.getBoundingClientRect().top > innerHeight / 2) card.scrollIntoView();
+    }
     if (hadFocus || !$("playback").contains(opener)) card.focus({ preventScroll: true });
     player.seek(item.t / 100);
   }
@@ -124,18 +127,18 @@
       ["wanted by", `${client} at ${name(node)}`],
       ["arrived", latency === null ? "never" : `${formatDelay(latency)} after its publication`],
       ["evidence", detail],
-      ["budget", pair.part],
+      ["cause", pair.part?.replaceAll("_", " ") ?? null],
       ["during", cause ? button(cause.title, () => player.select(cause), "link") : pair.disruption],
     ]);
     return [...(reason === null ? slowHeading(pair) : lossHeading(pair)), facts, ...player.describeTrace()];
   }
 
   function lossHeading(loss) {
-    const { meaning } = data.reasons.find((entry) => entry.name === loss.reason);
+    const { label, meaning } = data.reasons.find((entry) => entry.name === loss.reason);
     const marked = `${formatCount(data.losses.length)}${data.lost > data.losses.length ? " marked" : ""}`;
     return [
       toolbar(`loss ${formatCount(data.losses.indexOf(loss) + 1)} of ${marked}`, ...replayButton(loss)),
-      element("h3", loss.reason.replaceAll("_", " ")),
+      element("h3", label),
       element("p", meaning, "meaning"),
     ];
   }
@@ -169,7 +172,7 @@
   const heading = $("disruption-count")?.textContent;
   function applyFilter() {
     if (!filter) return;
-    for (const row of rows) row.hidden = Boolean(filter.value) && row.dataset.kind !== filter.value;
+    for (const row of rows) row.hidden = !["", row.dataset.kind, row.dataset.outcome].includes(filter.value);
     const shown = rows.filter((row) => !row.hidden).length;
     $("disruption-count").textContent = filter.value ? `${formatCount(shown)} of ${heading.toLowerCase()}` : heading;
   }

@@ -8,6 +8,8 @@
   const MIN_WIDTH = 3; // of a mark
   const TRACKS = 4; // Disruptions that overlap in time lie above each other, in this many rows.
 
+  const COST_COLORS = { losses: "bad", delay: "warm", none: "bound" };
+
   const toPixel = (t, width) => (width * t) / data.end; // t in 0.01 s
 
   function cursor(ctx, width, height) {
@@ -135,14 +137,14 @@
   const byTime = (marks) => [...marks].sort((a, b) => a.t - b.t);
   if (data.disruptions.length) {
     const marks = byTime(data.disruptions);
-    const lane = makeLane("disruptions", marks, data.disruptionCount, ({ lost, isPhysics }) => (isPhysics ? "bound" : lost ? "bad" : "warm"));
+    const lane = makeLane("disruptions", marks, data.disruptionCount, ({ cost }) => COST_COLORS[cost]);
     lane.id = "disruption-lane";
-    lane.previousSibling.firstChild.append(element("small", "red: losses; gray: physics"));
+    lane.previousSibling.firstChild.append(element("small", "red: losses; orange: delay; gray: neither"));
     lane.addEventListener("mousemove", (e) => (lane.title = marksAt(e, marks).map(({ title }) => title).join("\n")));
   }
-  for (const { name: reason, count, meaning } of data.reasons) {
+  for (const { name: reason, label, count, meaning } of data.reasons) {
     const losses = data.losses.filter((loss) => loss.reason === reason);
-    makeLane(`lost: ${reason.replaceAll("_", " ")}`, losses, count, () => "bad").parentElement.title = meaning;
+    makeLane(`lost: ${label}`, losses, count, () => "bad").parentElement.title = meaning;
   }
   if (data.slow.length) makeLane("slowest deliveries", byTime(data.slow), data.slow.length, () => "good");
   $("next-slow").disabled = !data.slow.length;

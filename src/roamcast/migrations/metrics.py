@@ -50,6 +50,15 @@ REDEFINITIONS = (
     ),
     # Broken routes are disruptions, a dead relay has its own reason, and a roaming client's link is a hop.
     Redefinition(22, ("lost_*", "disruptions", "disruption_worst", "reconciliation_*", "hops_mean", "path_stretch")),
+    # All costs are sums over `waits`, a host that starts out of range is in a partition, and a subscriber that begins
+    # down counts.
+    Redefinition(
+        23,
+        (
+            *("budget_*", "avoidable_losses", "disruptions", "disruption_worst", "reconciled_median", "cleaned_median"),
+            *("reconciliation_*", "*_reconcile", "expected_all", "ratio_all", "ratio_all_to_bound", "node_down"),
+        ),
+    ),
 )
 RETIRED = {
     "dual_share": RetiredMetric(

@@ -13,7 +13,7 @@ from roamcast.migrations.formats import Format
 from roamcast.migrations.renames import RENAMES
 
 # Raise the version when a table or a counting rule changes. Runs that have their records are then analysed again.
-TABLES = Format("tables and studies", 23)
+TABLES = Format("tables and studies", 24)
 # Every table that a released version wrote, by the first such version. Version 0 had only a study's table of runs.
 RELEASED_TABLES = {
     10: (
@@ -23,6 +23,7 @@ RELEASED_TABLES = {
     16: ("energy",),
     21: ("repairs", "handoffs", "positions"),
     22: ("disruptions",),
+    23: ("interruptions", "budget", "part_phases", "part_records"),
 }
 # What to query in place of each of those that is no longer written.
 _SUCCESSORS = {

@@ -57,10 +57,10 @@ def test_worlds_are_compared_at_each_point_of_the_grid():
 def test_verdicts():
     left = [{"hops_mean": 2, "repairs": 4, "merges": 1, "latency_p95": 1, "latency_p99": 10}] * 5
     right = [
-        {"hops_mean": 2 + e, "repairs": 5, "merges": 3 + e, "latency_p95": 1.1 + e, "latency_p99": 10 + 9 * e}
+        {"hops_mean": 2 + e / 2, "repairs": 5, "merges": 3 + e, "latency_p95": 1.1 + e, "latency_p99": 10 + 9 * e}
         for e in (0, 0.1, -0.1, 0.05, -0.05)
     ]
-    report = compare(left, right)  # t = 0 within 4.9 %, none, 56.6, 2.83 (p = 0.047), and 0 within 8.8 %
+    report = compare(left, right)  # t = 0 within 3.5 %, none, 56.6, 2.83 (p = 0.047), and 0 within 12.6 %
     verdicts = ["similar", "constant", "differs", "inconclusive", "inconclusive", "equal"]
     assert list(rows(report).verdict[[*left[0], "bound"]]) == verdicts
     assert "for 4 tests" in str(report)

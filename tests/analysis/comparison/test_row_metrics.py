@@ -67,8 +67,8 @@ def test_the_rows_are_those_of_the_built_in_metrics(results):
 def test_a_start_up_counts_only_on_request(tmp_path):
     run = simulate(tmp_path, {}, [[0, 0], [100, 0], [5000, 0]])  # The last host never joins.
     analyse_run(run)
-    keys = ["disruptions.count", "disruptions.count:kind=startup"]
-    assert roamcast.load(run).metrics(keys)[keys].to_numpy().tolist() == [[0, 1]]
+    keys = ["disruptions.count", "disruptions.count:kind=partition", "disruptions.count:kind=startup"]
+    assert roamcast.load(run).metrics(keys)[keys].to_numpy().tolist() == [[1, 1, 1]]
 
 
 def test_rows_without_a_value_are_counted_in_a_note(results):

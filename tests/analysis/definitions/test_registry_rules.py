@@ -19,7 +19,7 @@ DISRUPTIONS = frame(
     (2.0, 28.0, 30.0, 39.0, 60.0, 6, 500),
     (3.0, 40.0, NAN, NAN, NAN, 8, 700),
     (1.0, 50.0, NAN, NAN, NAN, NAN, NAN),
-).assign(without_tree=[False] * 4 + [True])
+).assign(without_tree=[False] * 4 + [True], protocol_seconds_min=[1, 6, 2, 3, 0], protocol_seconds_max=[1, 7, 2, 3, 8])
 ATTACHMENTS = frame(
     "moved detached_seconds admission_delay timed_out first fetched duplicates",
     (False, 20.0, 50.0, True, 90.0, 70, 80),
@@ -54,7 +54,8 @@ CASES = [
     (
         facts.Disruptions(DISRUPTIONS, deliveries=10),
         "disruptions=5 disruption_worst=7 reconciled_median=2 cleaned_median=5 reconciliation_messages=5 "
-        "reconciliation_bytes=400 messages_reconcile=2 bytes_reconcile=160",
+        "reconciliation_bytes=400 messages_reconcile=2 bytes_reconcile=160 disruption_worst_min=6 "
+        "disruption_worst_max=8",
     ),
     (facts.Safety(twice=1, unpublished=2, unsubscribed=3), "twice=1 unpublished=2 unsubscribed=3"),
     (facts.Ordered(checked=9, misordered=4, recovered=1), "order_checked=9 misordered=4 misordered_recovered=1"),

@@ -1,4 +1,4 @@
-"""The disruptions of a run by brute force, from the rules in docs/concepts/disruptions.md.
+"""The disruptions of a run by brute force, from the rules in docs/reference/disruptions.md.
 
 A gap is an edge between two hosts here, and every question about connectivity is answered by a new search.
 """
@@ -89,13 +89,12 @@ class Oracle:
     def __init__(self, result) -> None:
         self.run = result.run
         self.clients = set(self.run.roaming)
-        self.deliveries = deliveries(result)
         self.parents = sorted(rows(result, "tree_state", "t node parent"), key=lambda row: row[0])
         self.episodes, self.spans, self.gaps, self.links = [], [], [], []
         uptime = rows(result, "uptime", "node up down")
         starts = {host: min(up for node, up, _ in uptime if node == host) for host, _, _ in uptime}
         self.brokers = starts.keys() - self.clients
-        self.late = {host for host, t in starts.items() if t > max(self.run.window[0], min(starts.values()) + 5)}
+        self.late = {host for host, t in starts.items() if t > min(starts.values()) + 5}
         startup = self.begin("startup", 0.0)
         self.gaps = [Gap(startup, (host, self.NOWHERE), host) for host in sorted(starts.keys() - self.late)]
         self.root = self.NOWHERE  # where hosts that have not started yet will look for the network
@@ -205,22 +204,10 @@ class Oracle:
             self.spans.append((t, until, index, own))
             self.episodes[index]["protocol_seconds"] += until - t if has_path[index] else 0.0
 
-    def disruption_of(self, pair: dict) -> int | None:
-        published = pair["published"]
-        flow = self.deliveries[pair["source"], pair["node"], pair["client"]]
-        given_up = min([published + self.run.deadline, *(t for sent, t in flow if sent >= published)])
-        waited_until = pair["delivered"] if pair["in_time"] else given_up
-        seconds = Counter()
-        caught = set()
-        is_lost_while_down = pair["reason"] == "subscriber_down"
+    def parted(self, source: int, node: int, t: float) -> list[dict]:
+        """Return the episodes that had these hosts on different sides of a gap at this time."""
+        found = []
         for start, stop, index, sides in self.spans:
-            is_parted = any((pair["source"] in side) != (pair["node"] in side) for side in sides)
-            if start < waited_until and published <= stop and is_parted:
-                seconds[index] += min(stop, waited_until) - max(start, published)
-                episode = self.episodes[index]
-                is_own_downtime = (episode["kind"], episode["host"]) == ("host", pair["node"])
-                if start <= published + 1 or (is_lost_while_down and is_own_downtime):
-                    caught.add(index)
-        if not caught:
-            return None
-        return max(caught, key=lambda index: (round(seconds[index], 6), -index))
+            if start <= t < stop and any((source in side) != (node in side) for side in sides):
+                found.append(self.episodes[index])
+        return found

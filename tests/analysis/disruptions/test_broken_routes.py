@@ -103,7 +103,7 @@ def test_a_fallen_hosts_episode_lasts_until_it_is_served_again(tmp_path):
     log.subscribe(2, 13.5, "app", [], "all")
     found, result = analysed(log, tmp_path, "restarted resumed seconds down_seconds return_seconds lost_pairs")
     assert found == [(13.5, 16.01, 4.51, 2, 2.51, 4)]
-    assert (result.numbers["budget_lost_return"], result.numbers["budget_lost_radio"]) == (4, 0)
+    assert [result.numbers[f"budget_lost_{cause}"] for cause in ("subscriber_down", "return", "radio")] == [2, 2, 0]
 
 
 @pytest.mark.extended_after(1)

@@ -26,9 +26,9 @@ def budget_of(log, folder):
 
 def test_a_delay_is_shared_among_the_phases_and_its_pair_goes_to_the_longest(tmp_path):
     budget, result = budget_of(repaired({12: 2.75, 13: 1.75, 14: 0.75}), tmp_path)
-    assert budget == {"detection": (0, 0, 1), "search": (0, 3, 3.48), "routes": (0, 0, 0.75)}
+    assert budget == {"detection": (0, 0, 1), "search": (0, 3, 3.5), "routes": (0, 0, 0.75)}
     columns = "detection_seconds search_seconds avoidable_pairs avoidable_delay resumed"
-    assert rows(result, "disruptions", columns)[1] == (1.5, 1.5, 0, 5.22, 14.75)
+    assert rows(result, "disruptions", columns)[1] == (1.5, 1.5, 0, 5.25, 14.75)
 
 
 def test_detection_lasts_until_the_orphan_notices_although_its_parent_has_noticed_before(tmp_path):
@@ -50,7 +50,7 @@ def test_a_loss_goes_to_the_step_that_its_reason_names(tmp_path):
 def test_a_partition_is_never_the_protocols_time(tmp_path):
     delays = {12: None, 13: None, 14: 4.5, 15: None, 16: 2.5, 17: 1.5, 18: 0.5}
     budget, result = budget_of(repaired(delays, path_from=17.5, joined=18.5), tmp_path)
-    assert budget == {"unavoidable": (1, 0, 5.5), "carrying": (2, 0, 0), "search": (0, 4, 3.47)}
+    assert budget == {"out_of_range": (1, 2, 5.5), "carrying": (2, 0, 0), "search": (0, 2, 3.5)}
     columns = "no_path_seconds detection_seconds search_seconds lost_pairs avoidable_pairs"
     assert rows(result, "disruptions", columns)[1] == (6, 0, 1, 3, 2)
 

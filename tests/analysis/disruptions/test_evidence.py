@@ -48,7 +48,8 @@ def outcome(kind, lost=(), new=("link", 3, "N"), closed=20.0, is_noticed=True, h
     """Host 1 lost host 2 at 10 s. `new` has the kind, the peer and the id of the link that ended the episode."""
     link = new and ServiceLink(new[0], 1, new[1], closed, 99.0, False, new[2])
     gap = Gap(0, None, None, [], closed=closed, new_link=link)
-    return reactions(hands_off).outcome(Episode(kind, "radio", 10.0, 1, 2, list(lost)), gap, is_noticed)
+    cause = "start" if kind == "startup" else "radio"
+    return reactions(hands_off).outcome(Episode(kind, cause, 10.0, 1, 2, list(lost), [gap]), is_noticed)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from roamcast.field.collect import collect
 from tests.support.inputs import walks
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
-RECORDED = ["kind", "outcome", "host", "peer", "lost_pairs"]
+RECORDED = ["kind", "outcome", "host", "peer"]
 
 
 def walk_and_truth(folder, settings: dict):
@@ -20,6 +20,8 @@ def walk_and_truth(folder, settings: dict):
     truth = analyse_run(runner.run(scenario, folder / "truth"))
     assert len(truth.disruptions) >= 5
     assert in_order(walk)[RECORDED].equals(in_order(truth)[RECORDED])
+    if walk.run.radio_known:  # Otherwise nothing tells which of several breaks kept two hosts out of range longest.
+        assert in_order(walk)["lost_pairs"].equals(in_order(truth)["lost_pairs"])
     assert_close(walk, truth, ["noticed", "joined", "reconciled"], 0.001)
     return walk, truth
 

@@ -94,11 +94,11 @@ def test_interruptions_agree_with_brute_force_and_the_budget_adds_up(tmp_path, s
     lost = pairs[~pairs["in_time"]]
     budget = result.budget.set_index("part")
     assert lost["reason"].notna().all()
-    assert budget["lost_pairs"].to_dict() == dict.fromkeys(budget.index, 0) | lost["part"].value_counts().to_dict()
+    assert budget.query("lost_pairs > 0")["lost_pairs"].to_dict() == lost["part"].value_counts().to_dict()
     assert budget["lost_expected_pairs"].sum() == result.numbers["expected"] - result.numbers["delivered"]
     assert result.numbers["avoidable_losses"] == lost["bound"].notna().sum()
     assert budget["delayed_pairs"].sum() == pairs["held_up"].notna().sum()
-    assert budget["delay_seconds"].sum() == pytest.approx(pairs["held_up"].sum(), abs=1e-3)
+    assert budget["delay_seconds"].sum() == pytest.approx(pairs.dropna(subset="held_up")["latency"].sum(), abs=1e-3)
 
 
 def analysed(log, folder):

@@ -190,7 +190,7 @@ def test_the_losses_at_hosts_that_were_down_are_on_the_books(tmp_path):
     assert rows["lost_expected_pairs"].sum() == 0
     assert (rows["reconciliation_bytes"][:2] > 0).all()  # A host that returns needs the routes.
     costliest = rows.loc[rows["lost_pairs"].idxmax()]
-    assert f"Costliest    {costliest['id']}: host 2 crashed at 8.0 s" in Summary.of_run(result).table(brief=True)
+    assert f"Costliest    {costliest['id']}: host 2 crashed at 8.0 s" in Summary.of_run(result).table()
 
 
 def test_a_loss_is_not_charged_to_a_longer_break_that_began_seconds_later(tmp_path):

@@ -16,7 +16,7 @@ def test_only_a_studys_own_unwanted_runs_are_set_aside(tmp_path):
     warehouse = Warehouse(tmp_path)
     for node, run_id in enumerate("abcde"):
         tables = warehouse.partition(run_id)
-        tables.write("uptime", pd.DataFrame({"node": [node], "up": 0.0, "down": 9.0, "in_window": True}))
+        tables.write("uptime", pd.DataFrame({"node": [node], "cause": None, "up": 0.0, "down": 9.0, "in_window": True}))
         tables.commit(study="mine" if run_id == "e" else "")  # An interrupted sweep has not listed the last run.
     assert set_members(warehouse, "other", "b") == "abcde"
     assert set_members(warehouse, "mine", "abc") == "abcd"

@@ -71,7 +71,7 @@ def test_the_rows_of_an_unfinished_analysis_are_deleted(warehouse):
 
 def test_runs_of_an_earlier_schema_get_the_current_one(warehouse, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(compaction, "common_schema", lambda runs, table: arrow_schema(table).remove(2))
+        patch.setattr(compaction, "common_schema", lambda runs, table: arrow_schema(table).remove(3))
         compact(warehouse)
     add(warehouse, "d")
     compact(warehouse)

@@ -59,3 +59,11 @@ def test_each_row_keeps_its_origin_and_a_spreadsheet_gets_plain_numbers_and_bool
     ]
     study_table.remove(tmp_path)
     assert [path.name for path in tmp_path.iterdir()] == ["columns.csv"]
+
+
+@pytest.mark.parametrize(
+    ("setting", "label"),
+    [("churn: mild", "churn: mild"), ("churn: mild: speed=2, range=90", "churn: mild"), ("speed=2", "speed=2")],
+)
+def test_a_label_loses_only_the_values_of_the_grid(setting, label):
+    assert study_table.label_of(setting) == label

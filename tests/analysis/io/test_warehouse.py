@@ -16,7 +16,7 @@ from roamcast.migrations.formats import NewerFormatError
 from tests.analysis.support.in_memory import record_table
 from tests.analysis.support.ingest import tiny_run
 
-UPTIME = pd.DataFrame({"node": [3], "up": [0.0], "down": [9.0], "in_window": [True]})
+UPTIME = pd.DataFrame({"node": [3], "cause": [None], "up": [0.0], "down": [9.0], "in_window": [True]})
 
 
 def commit_empty(path):

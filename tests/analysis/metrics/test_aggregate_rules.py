@@ -76,7 +76,7 @@ def test_the_groups_of_several_parts_are_merged_and_have_only_the_counted_pairs(
     merged = aggregate.merge_counts([aggregate.partial_counts(part, WINDOW) for part in parts], WINDOW)
     assert merged.nodes[["node", "expected", "delivered"]].to_numpy().tolist() == [[1, 2, 2], [2, 2, 0]]
     assert merged.nodes["percentiles"][0][[0, 50, 100]].tolist() == [1, 2, 3]
-    assert (merged.reasons["expected"].tolist(), merged.hops["expected"].tolist()) == ([2], [2])
+    assert merged.hops["expected"].tolist() == [2]
 
 
 def test_a_time_on_an_edge_begins_a_bin_unless_the_window_ends_there():

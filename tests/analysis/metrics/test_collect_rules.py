@@ -105,13 +105,15 @@ def test_undecided_pairs_are_not_counted_as_down_and_losses_are_summed_by_reason
     classes = frame(
         "class expected delivered undecided", ("counted", 50, 40, 0), ("local", 8, 6, 0), ("node_down", 9, 1, 2)
     )
-    reasons = frame("reason expected", ("radio", 3), ("late", 2), ("radio", 5))
-    breakdown = SimpleNamespace(classes=classes, reasons=reasons)
+    pieces = [("radio", True, False), ("radio", False, False), ("late", True, False), ("radio", True, False)]
+    waits = frame("reason decisive node_down", *pieces, ("radio", True, True))
+    waits = waits.assign(in_time=False, seconds=1.0, avoidable=True)
+    breakdown = SimpleNamespace(classes=classes)
     excluded, lost = collect._losses(
-        result_of(None, None, breakdown=breakdown, unrecorded=frame("missing", (1,), (3,)))
+        result_of(None, None, breakdown=breakdown, waits=waits, unrecorded=frame("missing", (1,), (3,)))
     )
     assert excluded == facts.Excluded(local_expected=8, local_delivered=6, node_down=7, unrecorded=4)
-    assert lost.reasons == {"radio": 8, "late": 2}
+    assert lost.reasons == {"radio": 2, "late": 1}
 
 
 def test_the_shape_covers_the_window_and_is_unknown_if_a_broker_left_no_records():

@@ -55,8 +55,7 @@ def recount(directory, scenario) -> dict[str, float]:
     departures = [since for _, since, _ in periods if START < since < END]
     breaks = sum(not is_down(down, host, time) for time in departures for host in range(HOSTS))
     uptime = HOSTS * (END - START) - sum(max(0, min(until, END) - max(since, START)) for _, since, until in periods)
-    first_start = {host: until for host, since, until in periods if since == 0}
-    assert first_start
+    assert any(since == 0 for _, since, _ in periods)
     assert len(departures) > 4
     arrivals = {(r["event"], r["node"]): r["t"] for r in reversed(runs.of_kind(directory, "delivered"))}
     everyone = []
@@ -64,7 +63,7 @@ def recount(directory, scenario) -> dict[str, float]:
     for event in runs.of_kind(directory, "published"):
         time = event["t"]
         for host in set(range(HOSTS)) - {event["node"]}:
-            if START <= time <= END and first_start.get(host, 0) <= time - GRACE:
+            if max(START, GRACE) <= time <= END:
                 everyone.append(arrivals.get((event["event"], host), math.inf) <= time + DEADLINE)
                 if not is_down(down, host, time - GRACE, time + DEADLINE):
                     stayed_up.append(everyone[-1])

@@ -33,11 +33,12 @@ def messages(
         log.add(host, t, "link_lost", neighbor=neighbor, link=link)
     rows = {"counted": COUNTS | dict(counted), "local": COUNTS | dict(local)}
     classes = frame(" ".join(["class", *COUNTS]), *[(name, *row.values()) for name, row in rows.items()])
-    breakdown = dict.fromkeys(Breakdown._fields) | {"classes": classes, "reasons": frame("reason", ("radio",))}
+    breakdown = dict.fromkeys(Breakdown._fields) | {"classes": classes}
     result = result_of(
         run_of(log, **dict(run)),
         summary_of(log, last_by_node=dict.fromkeys(range(3), 60.0)),
         tables=MemoryTables(),
+        waits=frame("reason node_down", ("radio", False), ("tree_repair", True)),
         numbers={"expected_all": expected, "ratio_to_bound": 1.0},
         breakdown=Breakdown(**breakdown),
         totals=Counter(dict(totals)),

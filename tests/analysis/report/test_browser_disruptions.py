@@ -7,6 +7,7 @@ import pytest
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
 
 from roamcast.analysis.live.server import HOST, ReportServer
 from roamcast.analysis.pipeline.driver import analyse_run
@@ -306,3 +307,51 @@ def test_the_player_follows_the_controls_that_the_browser_restores(browser, show
     browser.forward()
     assert find(browser, "#speed").get_attribute("value") == "30"
     assert browser.execute_script("return [player.speed, player.now]") == [30, 200]
+
+
+def test_the_first_screen_has_the_three_answers(browser, show):
+    show("crashes")
+    assert is_in_view(browser, "#answers")
+    text = find(browser, "#answers").text
+    assert all(words in text for words in ("arrived in time", "while the subscriber was down", "durable subscriptions"))
+
+
+@pytest.mark.parametrize("width", [400, 700])
+def test_a_narrow_window_shows_the_chosen_diagram(browser, show, width):
+    show("link_break")
+    try:
+        set_viewport(browser, width, 800)
+        click(browser, find(browser, "#disruption-list tbody button"))
+        assert is_in_view(browser, "#selection h3")
+        assert 0 < browser.execute_script("return player.$('sequence').getBoundingClientRect().top") < 800
+    finally:
+        set_viewport(browser, *LAPTOP)
+
+
+def test_the_colors_of_the_lane_follow_its_key(browser, show):
+    rows = show("split_and_merge").disruptions.set_index("id")
+    costs = dict(browser.execute_script("return player.data.disruptions.map(({ id, cost }) => [id, cost])"))
+    assert rows.loc["disruption-1", "no_path_seconds"] > rows.loc["disruption-1", "protocol_seconds"]
+    assert costs == {"disruption-0": "none", "disruption-1": "losses"}
+    lanes = find(browser, "#lanes").text
+    assert "red: losses; orange: delay; gray: neither" in lanes
+    assert "partitioned" not in lanes
+
+
+def test_handoffs_have_a_filter_and_an_address(browser, show):
+    result = show("handoff")
+    Select(find(browser, "#disruption-kind")).select_by_visible_text("ended by a handoff")
+    assert [row[0] for row in listed(browser)] == ["disruption-1handoff-1"]
+    browser.get(f"{(result.run.path / 'report.html').as_uri()}?show=handoff-1")
+    assert selected(browser) == "disruption-1"
+
+
+def test_a_few_interruptions_are_listed_with_their_range_and_without_a_percentile(browser, show):
+    show("detour")
+    click(browser, find(browser, "#interruption-list a"))
+    browser.back()
+    assert "0 → app at 4" in find(browser, "#interruption-list").text
+    assert "at most" in find(browser, "#interruption-list tbody").text
+    assert "Duration, 95th percentile" not in find(browser, "main").text
+    assert "search" in (search := find(browser, "#budget tbody tr:nth-child(4)").text)
+    assert search.endswith("– – –")

@@ -44,9 +44,9 @@ def test_a_protocol_without_a_tree_has_interruptions_and_unknown_phases_and_mess
     result = analyse_run(detour(tmp_path))
     page = html.render(result)
     [interruption] = result.interruptions.to_dict("records")
-    seconds = format_seconds(interruption["seconds"])
+    seconds = f"at most {format_seconds(interruption['seconds_max'])}"
     assert [[row[0], row[2]] for row in table(page, "interruption-list")] == [["0 → app at 4", seconds]]
-    assert drawn(page, f"{result.run.name}-interruptions")["seconds"].max() == interruption["seconds"]
+    assert drawn(page, f"{result.run.name}-interruptions")["seconds_max"].max() == interruption["seconds_max"]
     assert "Median interruption" in page
     route, startup = table(page, "disruption-list")
     assert (route[6], startup[5]) == ("detection unknown, search unknown", "–")

@@ -17,6 +17,7 @@ from tests.analysis.support.pages import cells
 from tests.analysis.support.rundirs import Log
 
 CHARTS = ("delivery_over_time", "latency", "hops", "losses", "overhead", "fragments", "outages", "durations")
+CHARTS += ("interruptions",)
 
 
 def three_hosts():
@@ -119,7 +120,7 @@ def test_gap_notices_are_in_order_of_time(report):
 
 
 def test_the_charts_get_the_counted_pairs_and_the_window(report):
-    assert report.charts.keys() == set(CHARTS) - {"outages"}
+    assert report.charts.keys() == set(CHARTS) - {"outages", "durations"}
     bins, *options = report.charts["delivery_over_time"]
     assert (bins["bin"].tolist(), options) == ([12, 15, 20, 35], [1, (10, 50), "physical bound", None])
     assert report.charts["latency"][0][[0, 50, 100]] == pytest.approx([0.1, 0.4, 0.8])

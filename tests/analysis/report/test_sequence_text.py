@@ -67,7 +67,7 @@ def test_the_title_names_the_hosts(replacement, title):
         ({"kind": "host", "cause": "crash", "outcome": "open"}, "host e crashed, until the run ended"),
         (
             {"kind": "startup", "outcome": "formed", "host": None, "broke": 0.0},
-            "the network started up, until all hosts had joined, host e last",
+            "the network started up, until the hosts in range had joined",
         ),
     ],
 )
@@ -89,7 +89,6 @@ def test_the_facts_are_those_of_the_row_with_times_since_the_break():
         ("cut off", "e, f, at 8.000 s"),
         ("physics", "750 ms without a radio path"),
         ("protocol", "250 ms: detection 0 ms, search 250 ms"),
-        ("noticed", "after 500 ms"),
         ("joined", "after 1.00 s"),
         ("routes right", "after 1.25 s"),
         ("stale gone", "after 3.00 s"),

@@ -94,16 +94,11 @@ def test_a_broken_safety_property_is_reported():
     assert "holds" in Summary("park", [numbers()]).table()
 
 
-def test_the_brief_table_accounts_for_all_losses_and_shows_violations():
-    reasons = [metric for metric in METRICS if metric.section == "Lost"][:5]
-    losses = {metric.key: count for metric, count in zip(reasons, (1, 50, 2, 70, 4), strict=True)}
-    rows = Summary("park", [numbers(twice=1, **losses)]).brief_rows()
-    assert [row[1:3] for row in rows if row[0] in ("Correctness", "Lost")] == [
-        ("delivered twice", "1"),
-        (reasons[3].label, "70"),
-        (reasons[1].label, "50"),
-        ("3 other reasons", "7"),
-    ]
+def test_the_brief_table_shows_violations_and_leaves_the_reasons_to_the_full_one():
+    summary = Summary("park", [numbers(twice=1, lost_radio=3)])
+    for rows, lost in ((summary.brief_rows(), []), (summary.rows(), [("radio", "3")])):
+        assert [row[1:3] for row in rows if row[0] == "Lost"] == lost
+        assert ("delivered twice", "1") in [row[1:3] for row in rows]
 
 
 def test_churn_adds_rows_to_the_brief_table_and_keeps_latency_and_bytes():
@@ -132,7 +127,7 @@ def test_virtual_time_is_a_note_that_only_the_full_table_shows():
 
 @pytest.mark.parametrize(("bound", "meaning"), [(1.0, "a radio path connected the two"), (math.nan, "perhaps out of")])
 def test_a_loss_is_explained_as_far_as_the_radio_links_are_known(bound, meaning):
-    assert meaning in Summary("park", [numbers(bound=bound, lost_separate_trees=3)]).table(brief=True)
+    assert meaning in Summary("park", [numbers(bound=bound, lost_separate_trees=3)]).table()
 
 
 SAFE = {"twice": 0, "unpublished": 0, "unsubscribed": 0}
@@ -159,8 +154,6 @@ def test_the_brief_table_has_the_setup_the_flows_the_verdicts_and_the_warnings()
         "95th percentile 3.00 s",
         "By flow from, to ratio",
         "a to b 1",
-        "Costliest first",
-        "second",
         "Routing it left",
         "Verdict Safety holds: no event was delivered twice, without being published, or without a subscription.",
         "The order that node.order asks for is VIOLATED; the report has examples.",
@@ -168,6 +161,7 @@ def test_the_brief_table_has_the_setup_the_flows_the_verdicts_and_the_warnings()
     assert validity.startswith("Validity NOT VALID: ")
     assert "too late" in validity
     assert warning == "warning: full [congestion]"
+    assert words(summary.table())[-8:-6] == ["Costliest first", "second"]
     assert words(summary.table(with_warnings=False))[-2:] == [validity, "note: ok [healing]"]
 
 

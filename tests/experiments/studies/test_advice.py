@@ -7,7 +7,7 @@ import pytest
 
 import roamcast
 from roamcast.analysis.comparison.groups import RunGroup
-from roamcast.analysis.definitions.reasons import PARTS
+from roamcast.analysis.definitions.reasons import CAUSES
 from roamcast.experiments.studies import advice, engine, variants
 from roamcast.topologies.scenario import study
 from tests.analysis.support.summaries import samples
@@ -167,8 +167,8 @@ def test_every_remedy_suits_some_strategy():
     suitable = set()
     for strategy in ("subscription", "aodv", "olsr", "odmrp"):
         draft = advice.Draft.read(Path("chain-5"), {"node.strategy": strategy}).with_seeds("1")
-        offered |= {one.label for one in variants.candidates(draft.build().settings[0].scenario, PARTS)}
-        suitable |= {one.label for one in advice.suitable_variants(draft, set(PARTS))}
+        offered |= {one.label for one in variants.candidates(draft.build().settings[0].scenario, CAUSES)}
+        suitable |= {one.label for one in advice.suitable_variants(draft, set(CAUSES))}
     assert offered - suitable == {"no handoff", "link reports"}  # there are no clients, and it is the default
 
 

@@ -42,8 +42,9 @@ def test_the_files_have_both_sides_and_the_warnings(report, tmp_path):
     assert (document["scenario"], document["tested"], document["valid"]) == ("park", 2, False)
     assert (comparison["right"]["label"], comparison["right"]["seeds"]) == ("uptime=60", [1, 2, 3])
     assert comparison["settings"] == {"churn.uptime": ["inf", 60]}
+    corrected = 2 * HALF * 6.205347 / 4.302653  # Student's t with 2 degrees of freedom, at 97.5 % and at 95 %
     expected = {"left": 101, "left_half": HALF, "right": 113, "right_half": 3 * HALF, "right_runs": 3, "runs": 3}
-    expected |= {"difference": 12, "low": 12 - 2 * HALF, "high": 12 + 2 * HALF}
+    expected |= {"difference": 12, "low": 12 - corrected, "high": 12 + corrected}
     assert {key: comparison["numbers"][0][key] for key in expected} == pytest.approx(expected)
     assert ["NOT VALID" in warning for warning in warnings] == [True] * 3
     assert pd.read_csv(tmp_path / "c.csv")["notes"][0].splitlines() == warnings

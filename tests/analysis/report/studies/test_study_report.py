@@ -67,7 +67,7 @@ def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path):
     assert list(results.compare(metrics="ratio").differences().verdict) == ["differs"]
     results.write_report(tmp_path / "report.html")
     page = (tmp_path / "report.html").read_text()
-    assert [row[0] for row in cells(page, "findings")] == [("80.0", ""), ("+9.8", "?")]
+    assert [row[0] for row in cells(page, "findings")] == [("80.0", ""), ("89.8", "?")]
     assert cells(page, "numbers")[1][0] == ("89.8", "?")
     assert re.search(r"path +\+9.8 \[.*?\] \?", results.compare().brief())
 
@@ -76,7 +76,7 @@ def test_the_results_have_a_row_for_each_setting_and_each_trend(tmp_path):
     study([20.0, 50.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html")
     page = (tmp_path / "report.html").read_text()
     ratios = [row[0][0] for row in cells(page, "findings")]
-    assert ratios == ["65.0", "-1.0", "80.0", "-1.0", "90.0", "-1.0", "+25.0", "+25.0"]
+    assert ratios == ["65.0", "64.0", "80.0", "79.0", "90.0", "89.0", "+25.0", "+25.0"]
     assert "trend, mean uptime (s) 20 to no churn: path" in page
 
 
