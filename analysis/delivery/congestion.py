@@ -49,8 +49,8 @@ class Congestion(NamedTuple):
     queues: Periods = Periods([], 1.0)  # they waited there for long enough to be held up
 
 
-def find_congestion(records: RecordSummary, traffic_interval: float) -> Congestion:
-    """Index the congested periods of a run whose nodes report every `traffic_interval` seconds."""
+def find_congestion(records: RecordSummary, interval: float) -> Congestion:
+    """Index the congested periods of a run whose nodes report every `interval` seconds."""
     load = records.tables["radio_load"]
     overflows = records.sums["radio_overflow"]
     queueing = records.sums["queueing"]
@@ -66,6 +66,4 @@ def find_congestion(records: RecordSummary, traffic_interval: float) -> Congesti
         backlogged = (delay >= MIN_NODE_DELAY) | (dropped & (delay >= MIN_NODE_DELAY_WITH_DROPS))
         nodes.append(queueing[backlogged].rename(columns={"node": "host"}))
         queues.append(queueing[backlogged | (delay >= HELD_UP)].rename(columns={"node": "host"}))
-    return Congestion(
-        Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, traffic_interval), Periods(queues, traffic_interval)
-    )
+    return Congestion(Periods(radios, RADIO_REPORT_INTERVAL), Periods(nodes, interval), Periods(queues, interval))

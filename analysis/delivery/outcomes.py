@@ -39,16 +39,8 @@ from roamcast.util.garbage_collection import paused_gc
 OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
 _COMPUTED_AT_ONCE = (
-    "disruption",
-    "part",
-    "held_up",
-    "speed",
-    "meters",
-    "since_change",
-    "since_subscriber_start",
-    "since_publisher_start",
-    "hosts_down",
-    "in_window",
+    *("disruption", "part", "held_up", "speed", "meters", "since_change", "since_subscriber_start"),
+    *("since_publisher_start", "hosts_down", "in_window"),
 )
 _ROW_FIELDS = [column for column in OUTCOMES if column.name not in _COMPUTED_AT_ONCE]
 

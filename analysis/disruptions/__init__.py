@@ -7,5 +7,5 @@ The modules, in the order in which a run passes through them:
 3. `waits` finds the pairs that were lost or held up, and `circumstances` what stood in their way, with radio `paths`.
 4. `account` has `pieces` cut each wait by cause. A wait that no episode parted may have met `broken_routes`.
 5. `sums` derives the interruptions, the budget and each disruption's cost from the pieces.
-6. `table` builds the rows of `disruptions`, with the `evidence` of the records and of the `routes`. `text` words them.
+6. `table` builds the rows of `disruptions`, with the `evidence` of the records and of the `routes`.
 """

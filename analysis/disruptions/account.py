@@ -29,7 +29,7 @@ class Account(NamedTuple):
     waits: pd.DataFrame  # sums.wait_table
     pieces: list[Piece]  # its rows
     episodes: list[Episode]  # with the broken routes, in order of time, and with their ids
-    resolutions: np.ndarray  # Waits.resolutions
+    resolutions: np.ndarray  # of all flows
 
 
 def build_account(

@@ -17,7 +17,7 @@ import pandas as pd
 from roamcast.analysis.definitions.reasons import OUT_OF_RANGE, SUBSCRIBER_DOWN
 from roamcast.analysis.disruptions.episodes import Episode, Gap, Span
 from roamcast.analysis.disruptions.host_sets import HostSet, only
-from roamcast.analysis.disruptions.paths import PathQuery, path_changes
+from roamcast.analysis.disruptions.paths import path_changes
 from roamcast.analysis.disruptions.waits import Wait
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import Timeline
@@ -52,11 +52,11 @@ def add_circumstances(
     clients: Collection[int],
 ) -> None:
     """Fill in `Wait.circumstances`. `contacts` is None if the radio links are unknown."""
-    stretches = list(_stretches(waits))
+    stretches = [list(own) for _, own in groupby(waits, attrgetter("stretch"))]
     paths = _paths(stretches, contacts, clients)
     partings = list(_partings(episodes))
     index = Timeline(np.array([one.start for one in partings]), np.array([one.stop for one in partings]))
-    lives = defaultdict(list)  # by host: when it started, went down, started and so on
+    lives: defaultdict[int, list[float]] = defaultdict(list)  # by host: when it started, went down, and so on
     for host, up, down in sorted(iter_rows(uptime, "node", "up", "down")):
         lives[host] += [up, down]
 
@@ -73,20 +73,6 @@ def add_circumstances(
             wait.circumstances = history[start : max(stop, start + 1)]
 
 
-def _stretches(waits: Iterable[Wait]) -> Iterator[list[Wait]]:
-    """Group the waits of each flow that overlap, because they share their circumstances."""
-    for _, own in groupby(waits, attrgetter("flow")):
-        stretch: list[Wait] = []
-        ended = math.inf
-        for wait in own:
-            if wait.published > ended:
-                yield stretch
-                stretch = []
-            ended = max(ended, wait.ended) if stretch else wait.ended
-            stretch.append(wait)
-        yield stretch
-
-
 def _paths(
     stretches: Sequence[list[Wait]], contacts: pd.DataFrame | None, clients: Collection[int]
 ) -> list[list[float]]:
@@ -98,7 +84,7 @@ def _paths(
         if avoidable := [wait for wait in stretch if wait.is_avoidable]:  # The others had no path in time.
             first = avoidable[0]
             end = max(max(wait.ended, wait.resumed) for wait in avoidable)
-            queries[number] = PathQuery(first.source, first.node, first.last_came, math.nextafter(end, math.inf))
+            queries[number] = first.source, first.node, first.last_came, math.nextafter(end, math.inf)
     found = dict(zip(queries, path_changes(list(queries.values()), contacts, clients), strict=True))
     return [found.get(number, []) for number in range(len(stretches))]
 
@@ -128,7 +114,7 @@ def _history(
         count = bisect_right(path, t)
         has_path = count % 2 == 1
         # Of several gaps, one that explains the state of the radio counts, and then the oldest.
-        fitting = [one for one in parted if one.gap.had_path(t) == has_path] or parted
+        fitting = [one for one in parted if one.gap.has_path(t) == has_path] or parted
         episode = fitting[0].episode if fitting else None
         if has_path:
             yield Circumstance(t, None, episode, (path[count - 1], path[count]))

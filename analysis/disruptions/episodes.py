@@ -8,7 +8,6 @@ import math
 from bisect import bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from itertools import filterfalse
 
 from roamcast.analysis.disruptions.host_sets import HostSet
 from roamcast.analysis.disruptions.service import ServiceLink
@@ -39,12 +38,8 @@ class Gap:
         """The hosts that the break cut off."""
         return self.sides[0][1]
 
-    @property
-    def has_path(self) -> bool:
-        """Whether a radio contact crosses the gap now."""
-        return len(self.path_changes) % 2 == 1
-
-    def had_path(self, t: float) -> bool:
+    def has_path(self, t: float) -> bool:
+        """Return whether a radio contact crosses the gap at this time, or last did if it is closed by then."""
         return bisect_right(self.path_changes, t) % 2 == 1
 
 
@@ -97,8 +92,3 @@ def covered(spans: Iterable[Span], start: float, end: float) -> float:
         total += max(min(down, end) - max(up, counted_until), 0.0)
         counted_until = max(counted_until, down)
     return round(total, 6)
-
-
-def earliest(*times: float) -> float:
-    """Return the earliest of the times that are not NaN, or inf."""
-    return min(filterfalse(math.isnan, times), default=math.inf)

@@ -69,7 +69,7 @@ def _end_startup(startup: Episode, since: float, everyone: HostSet) -> list[Epis
     changes = {since}
     for gap in startup.gaps:
         changes.update(t for t in (*gap.path_changes, gap.closed) if t > since)
-    ended = min(t for t in changes if not any(gap.had_path(t) and t < gap.closed for gap in startup.gaps))
+    ended = min(t for t in changes if not any(gap.has_path(t) and t < gap.closed for gap in startup.gaps))
     partitions = []
     for gap in [gap for gap in startup.gaps if gap.closed > ended]:
         startup.gaps.remove(gap)

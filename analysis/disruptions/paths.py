@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Sequence
-from typing import NamedTuple
 
 import pandas as pd
 
@@ -10,12 +9,7 @@ from roamcast.analysis.disruptions.host_sets import HostSet, members, only
 from roamcast.analysis.disruptions.parts import Parts
 from roamcast.analysis.network.intervals import iter_rows
 
-
-class PathQuery(NamedTuple):
-    source: int
-    node: int
-    start: float
-    end: float  # after `start`
+type PathQuery = tuple[int, int, float, float]  # two hosts, a start and a later end
 
 
 def path_changes(queries: Sequence[PathQuery], contacts: pd.DataFrame, clients: Collection[int]) -> list[list[float]]:
@@ -27,9 +21,9 @@ def path_changes(queries: Sequence[PathQuery], contacts: pd.DataFrame, clients: 
         contact_changes[up].append((i, j, True))
         contact_changes[down].append((i, j, False))
     boundaries = defaultdict(list)
-    for number, query in enumerate(queries):
-        boundaries[query.start].append(number)
-        boundaries[query.end].append(number)
+    for number, (_, _, start, end) in enumerate(queries):
+        boundaries[start].append(number)
+        boundaries[end].append(number)
 
     radio = _Radio(clients)
     running: set[int] = set()
@@ -41,7 +35,7 @@ def path_changes(queries: Sequence[PathQuery], contacts: pd.DataFrame, clients: 
             if radio.change(*change):
                 touched |= running
         for number in touched:
-            has_path = number in running and radio.joins(queries[number].source, queries[number].node)
+            has_path = number in running and radio.joins(*queries[number][:2])
             had_path = len(changes[number]) % 2 == 1
             if has_path != had_path:
                 changes[number].append(t)

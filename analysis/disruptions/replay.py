@@ -222,7 +222,7 @@ class _Replay:
             outside = self._brokers & ~gap.side
             near, far = sorted((inside, outside), key=int.bit_count)  # The smaller side is quicker to search.
         has_path = any(self._contacts[host] & far for host in members(near))
-        if has_path != gap.has_path:
+        if has_path != gap.has_path(t):
             gap.path_changes.append(t)
 
     def _gaps_between(self, i: int, j: int) -> list[Gap]:

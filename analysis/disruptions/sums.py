@@ -11,19 +11,24 @@ from roamcast.analysis.definitions.reasons import CAUSES, SEEN_FROM_OUTSIDE, SUB
 from roamcast.analysis.disruptions.pieces import Piece
 
 _FLOW = ["source", "node", "client"]
-_OF_WAIT = dict.fromkeys(["row", "source", "node"], int) | dict.fromkeys(["event", "client", "reason"], object)
-_OF_WAIT |= dict.fromkeys(["published", "resolution", "held_up"], float) | {"in_time": bool, "node_down": bool}
-_OF_PIECE = dict.fromkeys(["began", "ended", "interruption", "earliest_start", "earliest_end", "latest_end"], float)
-_OF_PIECE |= {"cause": object, "avoidable": bool, "decisive": bool}
+_FIELDS: dict[type, list[str]] = {  # of a Piece, by the type of their columns
+    int: ["wait.row", "wait.source", "wait.node"],
+    bool: ["wait.in_time", "wait.node_down", "avoidable", "decisive"],
+    object: ["wait.event", "wait.client", "wait.reason", "cause"],
+    float: [
+        *("wait.published", "wait.resolution", "wait.held_up", "began", "ended"),
+        *("interruption", "earliest_start", "earliest_end", "latest_end"),
+    ],
+}
 COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]
 
 
 def wait_table(pieces: Sequence[Piece], radio_known: bool) -> pd.DataFrame:
     """Return the table `waits`. It also has each pair's `row` in the outcomes, its `held_up` and its `resolution`."""
     columns = {}
-    for owner, types in (("wait.", _OF_WAIT), ("", _OF_PIECE)):
-        for name, dtype in types.items():
-            columns[name] = np.array(list(map(attrgetter(owner + name), pieces)), dtype)
+    for dtype, fields in _FIELDS.items():
+        for field in fields:
+            columns[field.removeprefix("wait.")] = np.array(list(map(attrgetter(field), pieces)), dtype)
     columns["disruption"] = np.array([piece.episode and piece.episode.id for piece in pieces], object)
     waits = pd.DataFrame(columns).assign(in_window=True)
     waits["seconds"] = (waits["ended"] - waits["began"]).round(6)

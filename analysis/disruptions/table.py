@@ -9,7 +9,7 @@ import pandas as pd
 
 from roamcast.analysis.disruptions import sums
 from roamcast.analysis.disruptions.account import Account
-from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, earliest, times_with_path
+from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
 from roamcast.analysis.disruptions.pieces import Piece
@@ -143,7 +143,7 @@ def _path_columns(episode: Episode, outcome: str, stalled: Sequence[Piece], end:
         columns |= _bounds(episode, recorded, shown)
 
     # The phases divide the protocol's time.
-    restarted = earliest(episode.restarted, served)
+    restarted = episode.restarted if episode.restarted < served else served
     before_restart = covered(with_path, broke, restarted)
     if has_tree:
         columns["detection_seconds"] = covered(with_path, broke, min(episode.search_began, restarted))
@@ -179,7 +179,7 @@ def _bounds(episode: Episode, recorded: Sequence[Span], pieces: Sequence[Piece])
         certain[piece.interruption] = min(began, piece.began), max(until, piece.earliest_end)
         start, _ = _span(piece, episode.broke)
         possible.append((min(start, piece.earliest_start), piece.latest_end))
-    is_unfinished = any(gap.has_path and math.isinf(gap.closed) for gap in episode.gaps)
+    is_unfinished = any(math.isinf(gap.closed) and gap.has_path(math.inf) for gap in episode.gaps)
     most = math.nan
     if not is_unfinished and not any(math.isnan(stop) for _, stop in possible):
         most = covered(possible, episode.broke, math.inf)

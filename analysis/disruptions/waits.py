@@ -7,7 +7,7 @@ delay of its flow, which also cancels a constant offset between two clocks.
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import numpy as np
 import pyarrow as pa
@@ -35,6 +35,7 @@ class Wait:
 
     row: int  # in the outcomes
     flow: int
+    stretch: int  # The waits of a flow that overlap have the same, because they share their circumstances.
     event: str
     source: int
     node: int
@@ -62,15 +63,10 @@ class Wait:
     circumstances: list[Circumstance] = field(default_factory=list)  # from the publication until `ended`
 
 
-class Waits(NamedTuple):
-    """The waits of a run."""
-
-    pairs: list[Wait]  # by flow, and in order of publication
-    resolutions: np.ndarray  # of all flows
-
-
-def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig) -> Waits:
-    """Return the waits among a whole run's `outcomes`, of which it needs the COLUMNS."""
+def find_waits(
+    outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig
+) -> tuple[list[Wait], np.ndarray]:
+    """Return the waits among a run's `outcomes`, by flow and publication, and the `resolution` of every flow."""
     numbered = outcomes.select(COLUMNS).append_column("row", pa.array(np.arange(len(outcomes))))
     pairs = numbered.filter(is_decided()).to_pandas(strings_to_categorical=True)
     pairs["client"] = pairs["client"].astype(str)  # Categories are numbered in the order of the rows.
@@ -87,9 +83,11 @@ def find_waits(outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: Measu
 
     waited = pairs[has_waited]
     waited = waited.assign(reason=waited["reason"].astype(object).where(~waited["in_time"], None))
+    earlier_end = waited["ended"].groupby(waited["flow"]).cummax().groupby(waited["flow"]).shift()
+    waited["stretch"] = (~(waited["published"] <= earlier_end)).cumsum()
     names = [column.name for column in fields(Wait) if column.name in waited]
     waits = [Wait(*values) for values in iter_rows(waited, *names)]
-    return Waits(waits, pairs.drop_duplicates("flow")["resolution"].to_numpy())
+    return waits, pairs.drop_duplicates("flow")["resolution"].to_numpy()
 
 
 def _add_delays(pairs: pd.DataFrame, radio_known: bool) -> None:

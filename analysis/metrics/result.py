@@ -56,7 +56,7 @@ class RunResult:
     waits: pd.DataFrame  # this and the next two: as their tables
     interruptions: pd.DataFrame
     budget: pd.DataFrame
-    resolutions: np.ndarray  # Waits.resolutions
+    resolutions: np.ndarray  # Account.resolutions
     activities: Mapping[Any, Any]  # sequences.activities.find_activities, of the whole run
 
     # Delivery

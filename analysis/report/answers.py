@@ -11,8 +11,8 @@ from typing import NamedTuple
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.reasons import CAUSES, OUT_OF_RANGE, SUBSCRIBER_DOWN
-from roamcast.analysis.disruptions.text import name_hosts
 from roamcast.analysis.io.warehouse import RunTables
+from roamcast.analysis.report.disruption_text import name_hosts
 
 MAX_NAMED = 3  # causes, and times out of range
 # By cause: how a pair was lost or held up, and the remedy.

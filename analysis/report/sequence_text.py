@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from operator import itemgetter
 
 from roamcast.analysis.definitions.reasons import PURPOSES, reason_name
-from roamcast.analysis.disruptions.text import OUTCOMES, describe
+from roamcast.analysis.report.disruption_text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_cost, format_duration, format_seconds
 from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Arrow, Diagram

@@ -18,10 +18,11 @@ from roamcast.analysis.definitions.registry import (
     bounds,
     with_counters,
 )
-from roamcast.analysis.disruptions.text import costliest, describe
 from roamcast.analysis.io.catalog import flatten
 from roamcast.analysis.report.answers import Answer, answers, hosts_out_of_range
+from roamcast.analysis.report.disruption_text import describe
 from roamcast.analysis.report.setup_labels import setup_labels
+from roamcast.analysis.tracing.sample import costliest
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
 

@@ -1,7 +1,8 @@
 """Selects what most deserves an explanation: losses, the slowest deliveries, and the costliest disruptions."""
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -9,7 +10,6 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.reasons import is_decided
-from roamcast.analysis.disruptions.text import costliest
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
@@ -40,6 +40,18 @@ def slowest_deliveries(tables: RunTables, count: int) -> list[dict[str, Any]]:
     order = [("latency", "descending"), ("event", "ascending"), ("node", "ascending"), ("client", "ascending")]
     parts = [batch.sort_by(order).slice(0, count) for batch in _timed_deliveries(tables)]
     return list(pa.concat_tables(parts).sort_by(order).slice(0, count).to_pylist()) if parts else []
+
+
+def costliest[R: Mapping[str, Any]](rows: Iterable[R]) -> list[R]:
+    """Return the rows that cost something avoidable, those with the most losses and then with the most delay first."""
+    return sorted((row for row in rows if any(_cost(row))), key=_cost, reverse=True)
+
+
+def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
+    """Without radio links, and in runs of earlier releases, nothing tells what was avoidable."""
+    if row["avoidable_pairs"] is None or math.isnan(row["avoidable_pairs"]):
+        return row["lost_expected_pairs"], row["delayed_pairs"]
+    return row["avoidable_pairs"], row["avoidable_delay"]
 
 
 def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:

@@ -193,7 +193,6 @@ def _print_budget(history: History) -> None:
 
 def _print_disruptions(history: History, path: str, limit: int | None = None) -> None:
     """List the disruptions, or the first `limit`, with the costliest first."""
-    from roamcast.analysis.disruptions.text import costliest
     from roamcast.analysis.report import sequence_text
     from roamcast.analysis.tracing import sample
 
@@ -201,7 +200,7 @@ def _print_disruptions(history: History, path: str, limit: int | None = None) ->
         print("The run had no disruption.")
         return
     listed = rows[:limit]
-    order = "the costliest first" if costliest(rows) else "none with an avoidable cost"
+    order = "the costliest first" if sample.costliest(rows) else "none with an avoidable cost"
     part = f"{order}; {limit} of them" if len(listed) < len(rows) else order
     print_lines([f"Disruptions ({len(rows):,}, {part}):", *sequence_text.format_disruptions(listed, history.run.hosts)])
     rest = ", or `disruptions` for all" if len(listed) < len(rows) else ""

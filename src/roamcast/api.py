@@ -258,8 +258,8 @@ def advise(
 ) -> Advice:
     """Sweep a scenario and [variants of it](../how-to/simulate/advice.md), and return `Results` that rank them.
 
-    They print as what helps, the ranking and the budget. Their `ranking` is a `ComparisonReport`, the most helpful variant
-    first, and `metric` the key that ranks them. `options` and the errors are those of `sweep`.
+    They print as what helps, the ranking and the budget. Their `ranking` is a `ComparisonReport`, the most helpful
+    variant first, and `metric` the key that ranks them. `options` and the errors are those of `sweep`.
 
     Args:
         scenario: A scenario, or the file of a scenario or a study. A study's `[[settings]]` replace the variants.

@@ -160,6 +160,6 @@ def _record(row: MetricDifference) -> dict[str, Any]:
     record = means.describe(row.metric)
     for name, side in (("left", row.left), ("right", row.right)):
         record |= {name: side.mean, f"{name}_half": side.half if side.runs > 1 else None, f"{name}_runs": side.runs}
-    for name, value in zip(("difference", "low", "high", "p"), row.difference, strict=False):
+    for name, value in zip(("difference", "low", "high", "p"), row.difference[:4], strict=True):
         record[name] = math.nan if math.isinf(value) else value
     return means.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})

@@ -5,11 +5,11 @@ import shlex
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from roamcast.analysis.disruptions.text import costliest
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.catalog import RunSummary
 from roamcast.analysis.report import sequence_text
 from roamcast.analysis.report.text import format_duration
+from roamcast.analysis.tracing.sample import costliest
 from roamcast.diagnostics import Diagnostic
 from roamcast.migrations.tables import version_of
 

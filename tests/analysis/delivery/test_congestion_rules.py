@@ -20,10 +20,12 @@ def test_radios_and_nodes_have_their_own_periods_and_an_overflow_needs_a_recorde
     log = Log(3, 60.0)
     log.add(-1, 10.0, "radio_overflow", host=1, frames=1)
     log.add(2, 10.0, "queueing", max_delay=1.0, dropped=0)
+    log.add(0, 10.0, "queueing", max_delay=0.1, dropped=0)
     if records_load:
         log.add(-1, 30.0, "radio_load", load_max=0.1, congested=[])
-    radios, nodes = find_congestion(summary_of(log), traffic_interval=5.0)
+    radios, nodes, queues = find_congestion(summary_of(log), interval=5.0)
     assert [radios.overlap([1], t, t) for t in (6, 9)] == [False, records_load]
     assert [nodes.overlap([2], t, t) for t in (4, 6)] == [False, True]
     assert not radios.overlap([2], 0, 60)
-    assert not nodes.overlap([1], 0, 60)
+    assert not nodes.overlap([0, 1], 0, 60)
+    assert [queues.overlap([host], 0, 60) for host in range(3)] == [True, False, True]

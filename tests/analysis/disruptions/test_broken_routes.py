@@ -5,8 +5,8 @@ import math
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.disruptions.text import describe
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.disruption_text import describe
 from roamcast.emulation import runner
 from tests.analysis.disruptions.oracle import rows
 from tests.analysis.support.streams import event_at, stream

@@ -4,8 +4,8 @@ import math
 
 import pytest
 
-from roamcast.analysis.disruptions.text import describe
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.report.disruption_text import describe
 from roamcast.analysis.report.text import Summary
 from tests.analysis.support import simulated
 from tests.analysis.support.rundirs import Log

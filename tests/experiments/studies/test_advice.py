@@ -52,7 +52,7 @@ def test_the_remedies_of_the_largest_part_are_tried_and_ranked(results):
     assert list(ranked["difference"]) == sorted(ranked["difference"], reverse=True)
     assert ranked["and"].iloc[-1] == "quicker hellos"
     assert ranked["difference"].min() > 0
-    assert "Of the avoidable losses, the largest part is detection" in str(results)
+    assert "the largest cause of losses is detection" in str(results)
     assert (results.outcome.reused, results.outcome.done) == (2, 8)
 
 
@@ -70,7 +70,7 @@ def test_the_report_has_the_ranking(results):
     ranked = [one.right.label for one in results.ranking.comparisons]
     assert ranked != [label for label in results.settings() if label in ranked]
     assert ranked == sorted(ranked, key=table.index)
-    assert "Of the avoidable losses, the largest part is detection" in page.removesuffix(table)
+    assert "the largest cause of losses is detection" in page.removesuffix(table)
 
 
 def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, folder):
@@ -94,7 +94,7 @@ def test_time_ranks_the_variants_if_nothing_was_lost(folder):
     )
     results = roamcast.advise("tree.toml", seeds=[1])
     assert results.metric == "interruption_time"
-    assert "Of the avoidable delay" in str(results)
+    assert "the largest cause of delay" in str(results)
 
 
 def test_a_chosen_metric_ranks_although_the_report_does_not_test_it(folder):
@@ -116,7 +116,9 @@ def test_durable_subscriptions_are_tried_for_the_events_of_a_short_downtime(fold
     results = roamcast.advise("nap.toml", seeds=[1])
     best = results.ranking.differences().query("key == 'ratio_all'").iloc[0]
     assert (best["and"], best["difference"] > 0) == ("durable subscriptions", True)
-    assert "durable subscriptions: workload.catch_up = true (aims at return)" in str(results)
+    assert "the largest cause of losses is subscriber down" in str(results)
+    assert "No variant is shown to help." in str(results)  # One seed is no evidence.
+    assert "durable subscriptions: workload.catch_up = true (aims at subscriber_down, return)" in str(results)
 
 
 def test_the_parts_with_most_delay_get_their_remedies_beside_those_with_most_losses():

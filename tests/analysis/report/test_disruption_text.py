@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.analysis.disruptions.text import describe
+from roamcast.analysis.report.disruption_text import describe
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,6 @@
 """A row of the table `disruptions` in words."""
 
-import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 MAX_NAMED = 3  # hosts in a phrase
@@ -32,18 +31,6 @@ OUTCOMES = {
     "host_down": "a host went down before it could join",
     "open": "the run ended",
 }
-
-
-def costliest[R: Mapping[str, Any]](rows: Iterable[R]) -> list[R]:
-    """Return the rows that cost something avoidable, those with the most losses and then with the most delay first."""
-    return sorted((row for row in rows if any(_cost(row))), key=_cost, reverse=True)
-
-
-def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
-    """Without radio links, and in runs of earlier releases, nothing tells what was avoidable."""
-    if row["avoidable_pairs"] is None or math.isnan(row["avoidable_pairs"]):
-        return row["lost_expected_pairs"], row["delayed_pairs"]
-    return row["avoidable_pairs"], row["avoidable_delay"]
 
 
 def name_hosts(hosts: Sequence[int], names: Mapping[int, str]) -> str:
