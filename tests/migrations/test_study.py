@@ -217,7 +217,7 @@ def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive
     for name, rows in stored_tables(stored / "study/tables").items():
         own = collected[name][collected[name]["run_id"].isin([run.run_id for run in old.runs])]
         assert (len(own), set(rows) - set(own)) == (len(rows), set()), name
-    redefined = "bytes_reconcile" if version_of(archive) < 22 else "hops_mean"
+    redefined = {22: "hops_mean", 23: "ratio_all"}.get(version_of(archive), "bytes_reconcile")
     earlier = metrics.key_of_definition(redefined, version_of(archive))
     for runs in (pd.read_parquet(tmp_path / "all/runs"), roamcast.load([stored / "study", fresh]).to_pandas("runs")):
         runs = runs.set_index("run_id")

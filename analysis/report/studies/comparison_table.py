@@ -276,7 +276,7 @@ class Column:
         scale = abs(scale * self._factor)
         if self._metric.form == "share":
             digits = 1
-        elif scale == 0 or (self._metric.form == "count" and scale == round(scale) and value == round(value)):
+        elif scale == 0 or (self._metric.form == "count" and scale % 1 == 0 and value % 1 == 0):
             digits = 0
         else:
             digits = min(4, max(0, 2 - math.floor(math.log10(scale))))

@@ -311,8 +311,8 @@ def test_the_player_follows_the_controls_that_the_browser_restores(browser, show
 
 def test_the_first_screen_has_the_three_answers(browser, show):
     show("crashes")
-    assert is_in_view(browser, "#answers")
-    text = find(browser, "#answers").text
+    assert is_in_view(browser, ".side .answers")
+    text = find(browser, ".side .answers").text
     assert all(words in text for words in ("arrived in time", "while the subscriber was down", "durable subscriptions"))
 
 
@@ -321,6 +321,7 @@ def test_a_narrow_window_shows_the_chosen_diagram(browser, show, width):
     show("link_break")
     try:
         set_viewport(browser, width, 800)
+        assert find(browser, ".checks .answers").is_displayed()
         click(browser, find(browser, "#disruption-list tbody button"))
         assert is_in_view(browser, "#selection h3")
         assert 0 < browser.execute_script("return player.$('sequence').getBoundingClientRect().top") < 800

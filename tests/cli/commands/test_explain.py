@@ -11,7 +11,7 @@ from tests.analysis.support.simulated import crashes, detour, handoff, hidden_te
 from tests.analysis.support.streams import stream
 from tests.support.command import here
 
-COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2; budget: radio"
+COLLISION = "app at host 1: lost (radio): the frame of host 0 collided at host 1 with a frame of host 2; cause: radio"
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +32,7 @@ def test_an_event_is_shown_with_its_transmissions_and_its_subscribers(folder):
         "     0.000     0  broadcast: collided at 1 with a frame of 2",
         "",
         COLLISION,
+        "app at host 1 waited: radio 2.00 s",
     ]
 
 
@@ -44,7 +45,8 @@ def test_hosts_appear_by_name_and_equal_retries_share_a_line(tmp_path):
     analyse_run(simulate(tmp_path, {"strategy": "aodv"}, **tables))
     lines = here("explain", "run", "0.1.2", cwd=tmp_path).stdout.splitlines()
     assert lines[5].endswith(" ben  unicast to chloe, attempts 1 to 8: out of range at chloe")
-    assert lines[-1].startswith("app at host chloe: lost (partitioned)")
+    assert lines[-2].startswith("app at host chloe: lost (partitioned)")
+    assert lines[-1] == "app at host chloe waited: out of range 1.00 s in disruption-1"
 
 
 def test_without_an_event_the_losses_are_listed(folder):
@@ -144,8 +146,10 @@ def test_a_protocol_without_a_tree_has_interruptions_a_budget_and_unknown_phases
     overview = here("explain", "run", cwd=tmp_path).stdout
     [heading, line] = here("explain", "run", "interruptions", cwd=tmp_path).stdout.splitlines()
     assert f"{heading}\n{line}\nBudget: " in overview
-    assert f"for {format_seconds(row['seconds']):>7}  from host 0 to app at host 4, with an event every 100 ms" in line
-    parts = re.findall(r"(?m)^  [a-z]+ +(\d+) +(\d+) ", overview)
+    assert (
+        f"for at most {format_seconds(row['seconds_max'])}  from host 0 to app at host 4, with an event every" in line
+    )
+    parts = re.findall(r"(?m)^  [a-z]+ +(\d+) +(\d+) ", overview.replace(" - ", " 0 "))
     assert sum(int(lost) + int(held_up) for lost, held_up in parts) == row["lost_pairs"] + row["delayed_pairs"] > 0
     text = here("explain", "run", row["disruption"], cwd=tmp_path).stdout
     assert re.search("(?s)Without a tree.*1 loses radio contact with 4.*4 stops waiting for events from 0", text)
@@ -182,5 +186,5 @@ def test_a_middleware_has_an_interruption_and_names_the_parts_that_it_does_not_s
     analyse_run(log.write(tmp_path / "run"), report=True)
     overview = here("explain", "run", cwd=tmp_path).stdout
     assert re.search(r"(?s)Interruptions \(1, .*\n  unknown +2 ", overview)
-    for text in (overview, (tmp_path / "run/report.html").read_text()):
-        assert "This run does not show the parts detection, search, return, routes" in text
+    assert "This run does not show the causes detection, search, return, routes" in overview
+    assert "A dash marks what this run does not show" in (tmp_path / "run/report.html").read_text()

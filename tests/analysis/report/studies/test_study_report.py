@@ -69,7 +69,7 @@ def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path):
     page = (tmp_path / "report.html").read_text()
     assert [row[0] for row in cells(page, "findings")] == [("80.0", ""), ("89.8", "?")]
     assert cells(page, "numbers")[1][0] == ("89.8", "?")
-    assert re.search(r"path +\+9.8 \[.*?\] \?", results.compare().brief())
+    assert re.search(r"path +89.8 \(\+9.8 \[.*?\]\) \?", results.compare().brief())
 
 
 def test_the_results_have_a_row_for_each_setting_and_each_trend(tmp_path):
