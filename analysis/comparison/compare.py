@@ -209,8 +209,8 @@ def compare(pairs: Sequence[Pair], keys: Sequence[str] = ()) -> list[Comparison]
 
 def _within_bounds(row: MetricDifference, left: RunGroup, right: RunGroup, paired: bool) -> MetricDifference:
     """Widen the difference of a duration to all that the two groups' bounds allow."""
-    left_min, left_max = _bounds(left, row.metric.key)
-    right_min, right_max = _bounds(right, row.metric.key)
+    left_min, left_max = group_bounds(left, row.metric.key)
+    right_min, right_max = group_bounds(right, row.metric.key)
     if left_min == left_max and right_min == right_max:
         return row
     least = None if math.inf in left_max.values() else difference(left_max, right_min, paired)
@@ -218,7 +218,7 @@ def _within_bounds(row: MetricDifference, left: RunGroup, right: RunGroup, paire
     return row._replace(difference=between(row.difference, least, most))
 
 
-def _bounds(group: RunGroup, key: str) -> tuple[dict[Repetition, float], dict[Repetition, float]]:
+def group_bounds(group: RunGroup, key: str) -> tuple[dict[Repetition, float], dict[Repetition, float]]:
     """Return the lower and the upper bound of a metric, each by repetition."""
     values = {name: group.values(name) for name in (key, f"{key}_min", f"{key}_max")}
     least, most = {}, {}

@@ -4,16 +4,25 @@ Ranks suit values that are spaced by factors, and an infinite one. Each repetiti
 paired t-test of its two ends tests the slope. Holm's correction covers all trends together.
 """
 
+import math
 from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from roamcast.analysis.comparison.compare import Comparison, corrected, metric_difference, selects_protocol
-from roamcast.analysis.comparison.confidence import Repetition
+from roamcast.analysis.comparison.compare import (
+    Comparison,
+    MetricDifference,
+    corrected,
+    group_bounds,
+    metric_difference,
+    selects_protocol,
+)
+from roamcast.analysis.comparison.confidence import Repetition, between, difference
 from roamcast.analysis.comparison.groups import RunGroup, Runs, factors, group_runs, have_labels, partition
 from roamcast.analysis.definitions.registry import Metric
 
 MIN_VALUES = 3  # With two, the trend is the ordinary comparison.
+type Sample = dict[Repetition, float]
 
 
 def find_trends(runs: Runs, metrics: Sequence[Metric]) -> list[Comparison]:
@@ -22,9 +31,9 @@ def find_trends(runs: Runs, metrics: Sequence[Metric]) -> list[Comparison]:
     for key, points in _lines(runs):
         rows = []
         for metric in metrics:
-            low, high = _fitted_ends(points, metric)
+            low, high = _fitted_ends([point.values(metric.key) for point in points])
             if low:
-                rows.append(metric_difference(metric, low, high, paired=True))
+                rows.append(_within_bounds(metric_difference(metric, low, high, paired=True), points))
         if any(row.runs > 1 for row in rows):
             trends.append(Comparison(points[0], points[-1], True, rows, trend_key=key))
     return corrected(trends)
@@ -47,13 +56,25 @@ def _lines(runs: Runs) -> Iterator[tuple[str, list[RunGroup]]]:
                 yield key, sorted(points, key=lambda point: np.mean(point.runs[0].value(key)))
 
 
-def _fitted_ends(points: Sequence[RunGroup], metric: Metric) -> tuple[dict[Repetition, float], dict[Repetition, float]]:
+def _within_bounds(row: MetricDifference, points: Sequence[RunGroup]) -> MetricDifference:
+    """Widen the trend of a duration to all that its bounds allow. A line is steepest if it begins low and ends high."""
+    least, most = zip(*(group_bounds(point, row.metric.key) for point in points), strict=True)
+    if least == most:
+        return row
+    middle = len(points) // 2
+    extremes = []
+    for samples in (most[:middle] + least[middle:], least[:middle] + most[middle:]):
+        is_unlimited = any(math.inf in sample.values() for sample in samples)
+        extremes.append(None if is_unlimited else difference(*_fitted_ends(samples), paired=True))
+    return row._replace(difference=between(row.difference, *extremes))
+
+
+def _fitted_ends(samples: Sequence[Sample]) -> tuple[Sample, Sample]:
     """Return the two ends of the least-squares line of each repetition that has a value at every point."""
-    samples = [point.values(metric.key) for point in points]
     low = {}
     high = {}
     for repetition in set(samples[0]).intersection(*samples):
         values = [sample[repetition] for sample in samples]
-        rise, low[repetition] = np.polyfit(np.linspace(0, 1, len(points)), values, 1)
+        rise, low[repetition] = np.polyfit(np.linspace(0, 1, len(samples)), values, 1)
         high[repetition] = low[repetition] + rise
     return low, high

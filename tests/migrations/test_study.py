@@ -295,13 +295,14 @@ def test_reading_a_kept_run_loses_neither_its_report_nor_the_tables_of_its_study
 
 @pytest.mark.parametrize("archive", EARLIER, ids=name_of)
 def test_the_later_metrics_are_null_columns_of_runs(archive, stored):
-    runs = roamcast.load(stored / "study").to_pandas("runs", ["ratio", "interruption_worst"])
-    assert (runs["ratio"].notna().all(), runs["interruption_worst"].isna().all()) == (True, True)
+    runs = roamcast.load(stored / "study").to_pandas("runs", ["ratio", "interruption_worst_min"])
+    assert (runs["ratio"].notna().all(), runs["interruption_worst_min"].isna().all()) == (True, True)
 
 
-@pytest.mark.parametrize("archive", ARCHIVES[-2:], ids=name_of)
+@pytest.mark.parametrize("archive", [archive for archive in ARCHIVES if version_of(archive) >= 22], ids=name_of)
 def test_explain_warns_that_earlier_disruptions_do_not_show_the_cost(archive, stored):
     done = here("explain", "study", cwd=stored)
     assert done.returncode == 0
-    assert ("no rows for broken routes" in done.stderr) == (archive in EARLIER)
-    assert archive not in EARLIER or "costliest" not in done.stdout
+    lacks_routes = version_of(archive) == 22
+    assert ("no rows for broken routes" in done.stderr) == lacks_routes
+    assert not lacks_routes or "costliest" not in done.stdout

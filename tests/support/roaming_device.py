@@ -66,7 +66,7 @@ def rows(run: Path) -> pd.DataFrame:
     result = here("analyse", run, cwd=run.parent)
     assert result.returncode == 0, result.stderr
     table = pd.read_parquet(run / "tables/disruptions")
-    return table.query(f"host == {CLIENT} and kind != 'startup'").sort_values("broke")[_COLUMNS]
+    return table.query(f"host == {CLIENT} and cause != 'start'").sort_values("broke")[_COLUMNS]
 
 
 def recount(run: Path) -> list[tuple[int, int, float, float, float]]:

@@ -48,3 +48,11 @@ def test_a_verdict_holds_for_all_values_between_the_bounds(right, verdict, cell)
     assert f" {cell} " in report.brief()
     assert ("interrupted time is higher for uptime=2" in report.brief().splitlines()[0]) == (verdict != "inconclusive")
     assert report.to_latex().isascii()
+
+
+@pytest.mark.parametrize(("slack", "verdict"), [(0.5, "differs"), (1.5, "inconclusive")])
+def test_a_trend_holds_for_all_values_between_the_bounds(slack, verdict):
+    runs = []
+    for value in (2, 3, 4):
+        runs += samples(durations(value - slack, value, value + slack), {"churn.uptime": value})
+    assert Results(runs).compare(metrics=[KEY]).trends()["verdict"].tolist() == [verdict]

@@ -226,7 +226,7 @@ def test_measure_shows_its_window_and_the_events_that_came_too_late(tmp_path):
     ]
     output = here("run", CHAIN, "--measure", "--set=run.window=[10,12]", "--set=run.deadline=1e-5", cwd=tmp_path).stdout
     assert "events published 10-12 s" in output
-    assert re.search(rf"delivered too late +{in_time['delivered']} ", output)
+    assert f"Of the rest, {in_time['delivered']} came too late" in output
     assert "Leave out --measure" in output
 
 

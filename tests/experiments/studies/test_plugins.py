@@ -81,7 +81,7 @@ def test_a_sweep_locates_an_exception_and_repeats_the_affected_runs_after_the_fi
     gossip = results.where(strategy="degree")
     assert gossip.chart("counter_heard").points[["x", "mean"]].values.tolist() == [[0, 1.5], [2, 3]]
     assert gossip.compare().differences().set_index("key").loc["counter_heard", "difference"] == 1.5
-    assert re.search(r"Counters +heard +3\.00\n +unused +0\.00", gossip.where(k=2).summary().table(brief=True))
+    assert re.search(r"Counters +heard +3\n +unused +0\n", gossip.where(k=2).summary().table(brief=True))
 
 
 @pytest.mark.expensive
