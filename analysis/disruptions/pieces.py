@@ -47,6 +47,8 @@ def cut(wait: Wait, evidence: Evidence | None, radio_known: bool) -> list[Piece]
     for began, ended, now in _moments(wait):
         if now.obstacle:
             cause, episode = now.obstacle, now.episode
+        elif not wait.is_avoidable:  # This path came after the event's lifetime.
+            cause, episode = OUT_OF_RANGE, now.episode
         elif lost_to:
             cause, episode = lost_to, wait.episode
         else:

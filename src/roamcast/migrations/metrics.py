@@ -57,6 +57,7 @@ REDEFINITIONS = (
         (
             *("budget_*", "avoidable_losses", "disruptions", "disruption_worst", "reconciled_median", "cleaned_median"),
             *("reconciliation_*", "*_reconcile", "expected_all", "ratio_all", "ratio_all_to_bound", "node_down"),
+            *("latency_all_*", "goodput"),
         ),
     ),
 )

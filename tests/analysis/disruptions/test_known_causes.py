@@ -179,3 +179,11 @@ def test_uptime_says_why_a_host_went_down(tmp_path):
     result = simulated(tmp_path, NODES["aodv"], faults, hosts={"3": {"battery": 5}})
     causes = [(0, None), (1, "crash"), (1, "stop"), (2, None), (3, "battery")]
     assert rows(result, "uptime", "node cause") == causes
+
+
+def test_an_event_that_expired_out_of_range_is_not_charged_to_the_protocol(tmp_path):
+    event = {"hosts": [0], "at": 26, "until": 30, "every": 0.25, "lifetime": 0.5, "event": {"kind": "a"}}
+    workload = {"flows": [], "publish": [event], "subscribe": [{"hosts": [2], "filter": "kind = 'a'"}]}
+    faults = ONLY_THE_RELAY + links(BREAK, "cut", (1, 2)) + links(28.5, "restore", (1, 2))
+    waits = simulated(tmp_path, NODES["tree"], faults, workload=workload).waits
+    assert set(waits.loc[waits["reason"] == "partitioned", "cause"]) == {"out_of_range"}

@@ -35,7 +35,7 @@ def test_only_committed_runs_are_visible(tmp_path):
     for name in "ab":
         store.partition(name).commit()
     store.partition("a").clear()
-    assert store.read("uptime").to_pylist() == [{"run_id": "b", "node": 3, "up": 0.0, "down": 9.0, "in_window": True}]
+    assert store.read("uptime").to_pylist() == [{"run_id": "b", **UPTIME.to_dict("records")[0]}]
 
 
 def test_pandas_reads_a_table_folder_directly(tmp_path):
