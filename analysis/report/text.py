@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 # The rows of the brief table, where a run has them. Violations and the metrics of plug-ins are added.
 HEADLINE = {
-    *("expected", "delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
+    *("delivered", "ratio", "bound", "ratio_to_bound", "gap_notices"),
     *("latency_mean", "latency_median", "latency_p95", "airtime_per_delivery", "bytes_per_delivery"),
     *("interruptions", "interruption_median", "interruption_worst"),
     *("heal_tables", "heal_bound", "heal_late", "heal_never"),
@@ -160,7 +160,7 @@ class Summary(Mapping[str, float]):
             headline = HEADLINE - {"delivered"} | set(CHURN_HEADLINE)
             known.sort(key=lambda m: CHURN_HEADLINE.index(m.key) if m.key in CHURN_HEADLINE else len(CHURN_HEADLINE))
         if self.no_subscriber_stayed_up:
-            headline = headline - {"expected"} | {"expected_all", "ratio_all_to_bound"}
+            headline = headline | {"expected_all", "ratio_all_to_bound"}
         headline = headline | {key for key in OCCASIONAL if self.get(key, 0) > 0}
         if self.get("interruptions") == 0:
             headline.add("interruption_resolution")
