@@ -18,6 +18,9 @@ def walk_and_truth(folder, settings: dict):
     logs = walks.write_logs(scenario, folder / "logs")
     walk = analyse_run(collect([logs], folder / "walk", scenario=scenario).path)
     truth = analyse_run(runner.run(scenario, folder / "truth"))
+    if not walk.run.radio_known:  # Nothing then tells that a host started out of range.
+        for run in (walk, truth):
+            run.disruptions = run.disruptions.query("cause != 'start'")
     assert len(truth.disruptions) >= 5
     assert in_order(walk)[RECORDED].equals(in_order(truth)[RECORDED])
     if walk.run.radio_known:  # Otherwise nothing tells which of several breaks kept two hosts out of range longest.
