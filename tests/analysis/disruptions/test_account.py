@@ -64,7 +64,7 @@ def test_the_pieces_of_each_wait_add_up_to_it_and_have_the_true_causes(tmp_path,
     by_pair = defaultdict(list)
     for piece in result.tables.read("waits").to_pylist():
         by_pair[piece["event"], piece["node"], piece["client"]].append(piece)
-    assert by_pair
+    assert result.numbers["expected_all"] > 0
 
     for pair in result.tables.read("outcomes").to_pylist():
         pieces = by_pair.pop((pair["event"], pair["node"], pair["client"]), [])
