@@ -39,16 +39,8 @@ from roamcast.util.garbage_collection import paused_gc
 OUTCOMES = arrow_schema("outcomes")
 BATCH_ROWS = 20_000  # outcomes that are held as Python objects
 _COMPUTED_AT_ONCE = (
-    "disruption",
-    "part",
-    "held_up",
-    "speed",
-    "meters",
-    "since_change",
-    "since_subscriber_start",
-    "since_publisher_start",
-    "hosts_down",
-    "in_window",
+    *("disruption", "part", "held_up", "speed", "meters", "since_change", "since_subscriber_start"),
+    *("since_publisher_start", "hosts_down", "in_window"),
 )
 _ROW_FIELDS = [column for column in OUTCOMES if column.name not in _COMPUTED_AT_ONCE]
 
@@ -310,7 +302,7 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     }
     for name, values in circumstances.items():
         columns[name] = pa.array(values, from_pandas=True)  # NaN becomes null
-    for name in ("disruption", "part", "held_up"):  # see disruptions/costs.py
+    for name in ("disruption", "part", "held_up"):  # see disruptions/account.py
         columns[name] = pa.nulls(len(rows), OUTCOMES.field(name).type)
     columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)

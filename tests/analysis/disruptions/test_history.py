@@ -10,7 +10,7 @@ from roamcast.field.collect import collect
 from tests.support.inputs import walks
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
-RECORDED = ["kind", "outcome", "host", "peer", "lost_pairs"]
+RECORDED = ["kind", "outcome", "host", "peer"]
 
 
 def walk_and_truth(folder, settings: dict):
@@ -18,8 +18,13 @@ def walk_and_truth(folder, settings: dict):
     logs = walks.write_logs(scenario, folder / "logs")
     walk = analyse_run(collect([logs], folder / "walk", scenario=scenario).path)
     truth = analyse_run(runner.run(scenario, folder / "truth"))
+    if not walk.run.radio_known:  # Nothing then tells that a host started out of range.
+        for run in (walk, truth):
+            run.disruptions = run.disruptions.query("cause != 'start'")
     assert len(truth.disruptions) >= 5
     assert in_order(walk)[RECORDED].equals(in_order(truth)[RECORDED])
+    if walk.run.radio_known:  # Otherwise nothing tells which of several breaks kept two hosts out of range longest.
+        assert in_order(walk)["lost_pairs"].equals(in_order(truth)["lost_pairs"])
     assert_close(walk, truth, ["noticed", "joined", "reconciled"], 0.001)
     return walk, truth
 
