@@ -41,6 +41,8 @@ def describe(scenario: Scenario) -> str:
         facts.append(f"mean speed {speed:.3g} m/s")
     down = sum(min(end, duration) - min(start, duration) for periods in downtime.values() for start, end in periods)
     facts.append(f"availability {100 * (1 - down / (count * duration)):.1f} %")
+    if scenario.mininet and scenario.mininet.script:  # whose links are known only during the run
+        return ", ".join(facts)
     snapshots = min(max(MAX_SNAPSHOT_HOSTS // count, 1), MAX_SNAPSHOTS)
     parts = []
     for time in ((np.arange(snapshots) + 0.5) * duration / snapshots).tolist():

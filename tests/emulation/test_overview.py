@@ -30,6 +30,8 @@ def test_only_inputs_from_files_are_measured(file):
 def test_a_single_host_is_described_in_the_singular():
     scenario = chain({"mobility.positions": [[0, 0]]})
     assert overview.describe(scenario) == "1 host, mean speed 0 m/s, availability 100.0 %, 1 connected part"
+    scripted = chain({"run.world": "mininet", "mininet.attached": "mine.py"})
+    assert overview.describe(scripted) == "3 hosts, mean speed 0 m/s, availability 100.0 %"
 
 
 @pytest.mark.parametrize(

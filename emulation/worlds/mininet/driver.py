@@ -182,6 +182,8 @@ class Stations:
         self._next_look = 0.0  # s on the monotonic clock
         if own := [interface for interface in self.interfaces if interface is not None]:
             self._survey = survey.Survey(net, stations, own)
+            for radio in self._survey.radios():
+                patches.apply_mode(radio)
             for host, interface in enumerate(own):
                 if interface["access_points"]:
                     self._clients[host] = stations[host].getNameToWintf(interface["name"])

@@ -8,6 +8,7 @@ import socket
 import struct
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 MAX_REPLY_BYTES = 1 << 14
@@ -15,7 +16,8 @@ NETLINK_GENERIC = 16
 GENERIC_HEADER = struct.Struct("=IHHIIBBH")  # length, family, flags, sequence, port, command, version, reserved
 REQUEST, ACKNOWLEDGE, NLMSG_ERROR = 1, 4, 2  # netlink(7)
 CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2  # include/uapi/linux/genetlink.h
-NEW_RADIO, RADIO_NAME = 4, 17  # drivers/net/wireless/mac80211_hwsim.h
+NEW_RADIO, CUSTOM_REGULATION, RADIO_NAME = 4, 12, 17  # drivers/net/wireless/mac80211_hwsim.h
+REGULATIONS = Path("/lib/firmware/regulatory.db")
 
 Name = tuple[str, str]  # of a node, and of its interface
 # What Mininet-WiFi or the script has told the stand-in for wmediumd:
@@ -58,21 +60,30 @@ def new_radio(name: str) -> int:
     """Create a mac80211_hwsim radio in this network namespace, and return its id. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC) as sock:
 
-        def request(family: int, flags: int, command: int, attribute: int, text: str) -> bytes:
-            value = text.encode() + b"\0"
-            body = struct.pack("=HH", 4 + len(value), attribute) + value + bytes(-len(value) % 4)
+        def request(family: int, flags: int, command: int, fields: dict[int, bytes]) -> bytes:
+            body = b""
+            for attribute, value in fields.items():
+                body += struct.pack("=HH", 4 + len(value), attribute) + value + bytes(-len(value) % 4)
             sock.send(GENERIC_HEADER.pack(GENERIC_HEADER.size + len(body), family, flags, 0, 0, command, 1, 0) + body)
             reply = sock.recv(MAX_REPLY_BYTES)
             kind, code = struct.unpack_from("=4xH10xi", reply)
             if kind == NLMSG_ERROR and code < 0:
-                raise OSError(-code, os.strerror(-code), text)
+                raise OSError(-code, os.strerror(-code), name)
             return reply
 
-        attributes = request(CONTROLLER, REQUEST, GET_FAMILY, FAMILY_NAME, "MAC80211_HWSIM")[GENERIC_HEADER.size :]
+        attributes = request(CONTROLLER, REQUEST, GET_FAMILY, {FAMILY_NAME: b"MAC80211_HWSIM\0"})[GENERIC_HEADER.size :]
         while (header := struct.unpack_from("=HHH", attributes))[1] != FAMILY_ID:
             attributes = attributes[header[0] + -header[0] % 4 :]
-        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, NEW_RADIO, RADIO_NAME, name)
+        settings = {RADIO_NAME: name.encode() + b"\0"}
+        if not knows_countries():  # so that the radio may still send at 5 GHz
+            settings[CUSTOM_REGULATION] = bytes(4)
+        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, NEW_RADIO, settings)
         return int(struct.unpack_from("=16xi", acknowledgement)[0])
+
+
+def knows_countries() -> bool:
+    """Return whether the kernel can load the countries' rules for channels, which the guest cannot."""
+    return REGULATIONS.exists() and "User Mode Linux" not in Path("/proc/cpuinfo").read_text()
 
 
 def replace_iwconfig() -> None:
@@ -86,6 +97,12 @@ def replace_iwconfig() -> None:
         joining.add(self)
 
     IntfWireless.iwconfig_connect = IntfWireless.iw_connect = connect
+
+
+def apply_mode(radio: Any) -> None:
+    """Limit an ad hoc or mesh radio with mode="b" to those rates, as hostapd does for an access point."""
+    if type(radio).__name__ in ("adhoc", "mesh") and radio.mode == "b" and not getattr(radio, "bitrates", None):
+        radio.pexec(["iw", "dev", radio.name, "set", "bitrates", "legacy-2.4", "1", "2", "5.5", "11"])
 
 
 def keep_joining(radio: Any) -> None:

@@ -4,6 +4,7 @@ Like the driver, this file runs in Mininet-WiFi's Python, and needs only the sta
 """
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,7 @@ KINDS = {
 }
 MODELS = ("friis", "logDistance", "logNormalShadowing", "twoRayGround", "ITU")
 MODES = ("a", "b", "g", "n", "n2", "n5")
+OPEN_CHANNELS = range(2412, 2463)  # MHz that every country allows
 MAX_WIDTH = 40  # MHz
 DEFAULT_CCA = -90  # dBm
 MAX_FADING = 30  # dB
@@ -98,8 +100,20 @@ def unsupported(net: Any) -> Iterator[str]:
                 yield f"{node}: mode={mode!r} is not supported; use one of {', '.join(MODES)}"
             elif int(getattr(radio, "band", 20)) > MAX_WIDTH:
                 yield f"{node}: a channel of {radio.band} MHz is not supported; use 20 or 40 in band and ht_cap"
+            elif KINDS.get(type(radio).__name__) in ("adhoc", "mesh", "access_point") and _is_forbidden(radio):
+                yield f"{node}: Linux may not send on {radio.freq} GHz here; use the channels 1 to 11, or 36 to 48"
             elif any(key in str(getattr(radio, "config", "")) for key in ("wmm_ac_", "tx_queue_")):
                 yield f"{node}: wmm_ac_ and tx_queue_ are not supported, as frames have no priority; remove them"
+
+
+def _is_forbidden(radio: Any) -> bool:
+    """Return whether the kernel's regulations keep a radio from beginning a network on its channel."""
+    frequency = round(float(radio.freq) * 1000)
+    if frequency in OPEN_CHANNELS:
+        return False
+    number = radio.pexec(["iw", "dev", radio.name, "info"])[0].partition("wiphy ")[2].split()[:1]
+    channels = radio.pexec(["iw", f"phy#{''.join(number)}", "info"])[0]
+    return bool(re.search(rf"\* {frequency}(\.0)? MHz .*\((no IR|disabled)\)", channels))
 
 
 class Survey:
@@ -128,22 +142,20 @@ class Survey:
         for node in net.nameToNode.values():
             for link in json.loads(node.pexec(["ip", "-json", "-details", "link"])[0] or "[]"):
                 self._links[node.name, link["ifname"]] = link
-        for radio in self._radios():
+        for radio in self.radios():
             self._numbers.setdefault(self._address(radio.node, radio.name), len(self._numbers))
 
     def first(self) -> dict[str, Any]:
         """Return `take`, and what the medium must know before it takes over."""
         macs = {}
         unused = set(self._numbers.values())
-        for radio in self._radios():
+        for radio in self.radios():
             link = self._links[radio.node.name, radio.name]
             macs[link["address"].replace(":", "")] = number = self._number(radio.node, radio.name)
             if "UP" in link["flags"]:
                 unused.discard(number)
         in_use = [radio for number, radio in self._first_interfaces().items() if number not in unused]
         standard = "802.11g" if any(float(radio.freq) < 3 for radio in in_use) else "802.11a"
-        if {getattr(radio, "mode", "g") for radio in in_use} == {"b"}:
-            standard = "802.11b"
         fixed = {"addresses": list(self._numbers), "macs": macs, "unused": sorted(unused), "standard": standard}
         return self.take() | fixed
 
@@ -151,7 +163,7 @@ class Survey:
         """Return the present state, which `signals.py` and `links.py` read. Raises Failed."""
         from mn_wifi.propagationModels import PropagationModel as model
 
-        radios = list(self._radios())
+        radios = list(self.radios())
         if late := [radio for radio in radios if self._address(radio.node, radio.name) not in self._numbers]:
             raise Failed(f"{late[0].node} got the radio {late[0].name} during the run; add it before")
         for number, radio in self._first_interfaces().items():
@@ -177,7 +189,7 @@ class Survey:
             },
         }
 
-    def _radios(self) -> Iterator[Any]:
+    def radios(self) -> Iterator[Any]:
         """Yield the interfaces of all virtual radios, beginning with one for each host."""
         own = []
         for station, used in zip(self._stations, self._used):
@@ -192,7 +204,7 @@ class Survey:
     def _first_interfaces(self) -> dict[int, Any]:
         """Return by number the interface that has each radio's settings."""
         first: dict[int, Any] = {}
-        for radio in self._radios():
+        for radio in self.radios():
             first.setdefault(self._number(radio.node, radio.name), radio)
         return first
 

@@ -96,6 +96,7 @@ KNOWN = {
     "a_call_for_wmediumd": (f"{AD_HOC}; net.build(); a.wintfs[0].setGainWmediumd(20)", "{}", ALL),
     "mesh": ("net.configureNodes(); [link(s, cls=mesh) for s in stations]", "{}", ALL),
     "access_points": (TWO_CELLS.format(""), "{}", ALL),
+    "5_ghz": (TWO_CELLS.format("mode='a', channel=36"), "{}", ALL),
     "wpa": (TWO_CELLS.format("encrypt='wpa2', passwd='123456789a'"), "{}", ALL),
 }
 
@@ -141,16 +142,18 @@ def test_a_mesh_loses_its_links_with_its_relay_and_counts_the_frames_that_tshark
 
 
 @pytest.mark.needs("tshark")
-@pytest.mark.parametrize("is_ht", [False, True])
-def test_frames_go_at_the_scripts_rates(tmp_path, is_ht):
-    argument = "ht_cap='HT20'" if is_ht else "bitrates='legacy-2.4 2 5.5'"
+@pytest.mark.parametrize(
+    ("argument", "allowed"),
+    [("bitrates='legacy-2.4 2 5.5'", {"2", "5.5"}), ("mode='b'", {"1", "2", "5.5", "11"}), ("ht_cap='HT20'", None)],
+)
+def test_frames_go_at_the_scripts_rates(tmp_path, argument, allowed):
     analysed(tmp_path, run_topology(tmp_path, f"net.configureNodes(); [link(s, {argument}) for s in stations]"))
     rates = tshark(tmp_path / "run/captures/1.air.pcap", f"{SENT_UNICASTS} && udp", "wlan_radio.data_rate")
     assert len(rates) > 20
-    if is_ht:  # Linux also samples other rates
+    if allowed is None:  # Linux also samples other rates
         assert statistics.mode(rates) in ("6.5", "13")
     else:
-        assert set(rates) <= {"2", "5.5"}
+        assert set(rates) <= allowed
 
 
 def test_fading_spreads_a_link_beyond_the_range_and_a_stronger_station_is_heard_one_way(tmp_path):
@@ -246,6 +249,7 @@ def test_a_run_fails_if_no_station_joins_an_access_point(tmp_path):
     [
         ("1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
+        ("net.configureNodes(); link(a); link(b); link(c, mode='a', channel=100)", "may not send on 5.5 GHz"),
         ("net.configureNodes(); link(a, b, error_prob=0.5)", "error_prob needs OPTIONS"),
         (f"{AD_HOC}; net.setPropagationModel(model='young')", "the propagation model young is not supported"),
         ("net.configureNodes(); link(a); link(b); link(c, mode='ac', channel=36)", "sta2: mode='ac' is not supported"),
