@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import groupby, pairwise
 from operator import attrgetter
 
-from roamcast.analysis.definitions.reasons import CAUSE_OF_REASON, OUT_OF_RANGE, SEEN_FROM_OUTSIDE
+from roamcast.analysis.definitions.reasons import CAUSE_OF_REASON, OUT_OF_RANGE, SEEN_FROM_OUTSIDE, SUBSCRIBER_DOWN
 from roamcast.analysis.delivery.evidence import Evidence
 from roamcast.analysis.disruptions.circumstances import Circumstance
 from roamcast.analysis.disruptions.episodes import Episode, Span
@@ -139,6 +139,8 @@ def _decide(pieces: list[Piece], lost_to: str | None) -> None:
         decisive = next(piece for piece in reversed(pieces) if piece.began <= wait.due)
         decisive.cause = lost_to
     if decisive is None:
+        if wait.is_avoidable and not wait.in_time:  # It could have come in time, so the protocol's part decided.
+            pieces = [piece for piece in pieces if piece.cause not in (OUT_OF_RANGE, SUBSCRIBER_DOWN)] or pieces
         seconds: Counter[str] = Counter()
         for piece in pieces:
             seconds[piece.cause] += round(1e6 * (piece.ended - piece.began))

@@ -81,6 +81,9 @@ def test_the_pieces_of_each_wait_add_up_to_it_and_have_the_true_causes(tmp_path,
             if allowed & {"detection", "search"}:
                 allowed |= {"detection", "search"}
             assert decisive["cause"] in allowed
+        had_a_path = any(piece["cause"] not in ("out_of_range", "subscriber_down") for piece in pieces)
+        if not pair["in_time"] and pair["bound"] is not None and had_a_path:
+            assert decisive["cause"] != "out_of_range"
         for piece in pieces:
             assert piece["cause"] in CAUSES
             assert piece["ended"] > piece["began"]
