@@ -7,6 +7,7 @@ from typing import Any
 
 from roamcast import topologies
 from roamcast.emulation import runner
+from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.schema import config
 
 type Values = dict[str, Any]
@@ -51,7 +52,7 @@ def detuned(name: str, value: float) -> float:
 
 
 def scenario_of(node: Values, sections: Values | None = None) -> topologies.Scenario:
-    """Return BASE with these settings and sections. Raises ScenarioError."""
+    """Return BASE with these settings and sections. Raises ScenarioError and WorkloadError."""
     tables = dict(BASE)
     if node["strategy"] in ("aodv", "olsr"):
         tables |= FLOWS
@@ -87,7 +88,7 @@ def _in_context(chosen: Values) -> topologies.Scenario | None:
         for sections in ({}, without_clients):
             try:
                 scenario = scenario_of(context | chosen, sections)
-            except topologies.ScenarioError:
+            except (topologies.ScenarioError, WorkloadError):
                 continue
             unused = {name for names, _ in config.unused_keys(scenario.node.model_dump()) for name in names}
             if unused.isdisjoint(chosen):
@@ -96,9 +97,12 @@ def _in_context(chosen: Values) -> topologies.Scenario | None:
 
 
 def _choices() -> Iterator[Values]:
-    """Yield each value that is no default, together with a choice that reads it."""
-    for name, key in config.builtin_keys().items():
-        values = [choice for choice in key.choices if choice != key.default]
+    """Yield each value that is no default, together with a choice that reads it.
+
+    The order is alphabetical, so that the cases do not depend on where a key is declared.
+    """
+    for name, key in sorted(config.builtin_keys().items()):
+        values = [choice for choice in sorted(key.choices) if choice != key.default]
         if key.kind == "bool":
             values = [not key.default]
         for value in values:

@@ -77,7 +77,7 @@ class Backfill(Layer):
     def link_removed(self, link: LinkId) -> None:
         self._store.remove_link(link)
         if self._receiver is not None:
-            self._receiver.abandon(link)
+            self._receiver.remove_link(link)
         self._sender.remove_link(link)
 
     def _names_filters(self, link: LinkId) -> bool:

@@ -6,8 +6,12 @@ its links from its own store.
 
 A relay that has declined events no longer has all that it asked for. It passes the next request for these filters on,
 so a subscriber that turns up later gets an offer too.
+
+That takes a path that lasts until the subscribers have answered. A relay whose links keep breaking therefore fetches
+every unseen event at once: the events then advance hop by hop, and wait in its store for the next subscribers.
 """
 
+from collections import deque
 from collections.abc import Collection
 from functools import partial
 from typing import Final
@@ -24,6 +28,9 @@ from roamcast.node.types import LinkId
 
 # A link that has not answered after this many seconds counts as wanting all, so that it cannot hold up the others.
 ANSWER_TIMEOUT: Final = 2.0
+# A relay's links keep breaking if it has lost this many within this many seconds. One loss is any repair's cause.
+UNSTABLE_LOSSES: Final = 2
+UNSTABLE_PERIOD: Final = 30.0
 
 type Questions = dict[LinkId, dict[int, list[FilterHash]]]  # for each link, indexes into an offer, with their filters
 
@@ -48,13 +55,14 @@ class Receiver:
         self._routing = routing
         self._sender = sender
         self._answers: dict[LinkId, _Answer] = {}
+        self._loss_times: deque[float] = deque(maxlen=UNSTABLE_LOSSES)
 
     def offer_received(self, link: LinkId, offer: wire.BackfillOffer) -> None:
         """Answer an offer, at once or after the links behind this broker."""
         if link not in self._routing.links:
             self._endpoint.dropped("dead_link")
             return
-        self.abandon(link)  # the peer has given up its previous offer
+        self._abandon(link)  # the peer has given up its previous offer
         wanted, questions = self._sort(link, offer)
         if not questions:
             self._channels.send([link], wire.EventRequest(wanted))
@@ -68,7 +76,12 @@ class Receiver:
         for other, relayed in list(answer.awaited.items()):
             self._sender.relay(other, relayed)
 
-    def abandon(self, link: LinkId) -> None:
+    def remove_link(self, link: LinkId) -> None:
+        """Note that a link has closed."""
+        self._loss_times.append(self._env.now())
+        self._abandon(link)
+
+    def _abandon(self, link: LinkId) -> None:
         """Stop working on the answer to a link's offer."""
         if (answer := self._answers.pop(link, None)) is None:
             return
@@ -81,11 +94,12 @@ class Receiver:
         """Return the events that this broker wants in any case, and those that depend on other links."""
         wanted = 0
         questions: Questions = {}
+        is_unstable = self._is_unstable()
         for index, version in enumerate(offer.events):
             if self._seen.has(*version):
                 continue
             keys = filters_of(offer, index)
-            if self._must_fetch(keys):
+            if is_unstable or self._must_fetch(keys):
                 wanted |= 1 << index
                 continue
             for key in keys:
@@ -94,6 +108,10 @@ class Receiver:
                     if type(hop) is LinkId and hop != link:
                         questions.setdefault(hop, {}).setdefault(index, []).append(key)
         return wanted, questions
+
+    def _is_unstable(self) -> bool:
+        losses = self._loss_times
+        return len(losses) == UNSTABLE_LOSSES and self._env.now() - losses[0] < UNSTABLE_PERIOD
 
     def _must_fetch(self, keys: Collection[FilterHash]) -> bool:
         """Return whether a client here subscribes to one of an event's filters, or the table cannot tell who does."""
@@ -113,7 +131,7 @@ class Receiver:
             answer.wanted |= (wanted >> position & 1) << index
         del answer.awaited[other]
         if not answer.awaited:
-            self.abandon(link)
+            self._abandon(link)
             self._channels.send([link], wire.EventRequest(answer.wanted))
 
     def _time_out(self, answer: _Answer) -> None:

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.layers.backfill.offer import MAX_OFFERED_FILTERS, filters_of, offer_of
-from roamcast.node.layers.backfill.receiver import ANSWER_TIMEOUT
+from roamcast.node.layers.backfill.receiver import ANSWER_TIMEOUT, UNSTABLE_PERIOD
 from tests.node.support.reconcile.tree_world import TreeWorld
 
 FIRST, SECOND = 3, 4  # the subscribers
@@ -25,14 +25,22 @@ def publish(world, kinds):
     run(world)
 
 
-def cut_off(second_filter="kind = 'a'", **config):
-    """Return a world in which FIRST has missed the events from 5 on, and SECOND those from 3 on."""
+def cut_off(second_filter="kind = 'a'", relay_losses=0, wait=0, **config):
+    """Return a world in which FIRST has missed the events from 5 on, and SECOND those from 3 on.
+
+    The link between the relays has broken `relay_losses` times, `wait` seconds before the first event.
+    """
     world = TreeWorld(5, edges=[(0, 1), (1, 2), (0, FIRST), (0, SECOND)], backfill_window=60, **config)
     for core in world.cores:
         core.attach("c")
     world.cores[FIRST].clients.subscribe("c", "kind = 'a'")
     world.cores[SECOND].clients.subscribe("c", second_filter)
     world.settle()
+    for _ in range(relay_losses):
+        world.replace(world.cut(1, 2), (1, 1), (2, 2))
+        world.settle()
+    for core in world.cores:
+        core.env.time += wait
     lost = {}
     for host in (SECOND, FIRST):
         publish(world, "ab")
@@ -82,6 +90,17 @@ def test_another_subscriber_gets_the_events_that_the_relays_have_declined(togeth
     run(world)
     assert delivered(world, SECOND) == list(expected)
     assert sorted(late(world, 0)) == sent
+
+
+@pytest.mark.parametrize(
+    ("losses", "wait", "fetched"),
+    [(1, 0, [5]), (2, 0, [1, 3, 5]), (2, UNSTABLE_PERIOD - 1, [1, 3, 5]), (2, UNSTABLE_PERIOD + 1, [5])],
+)
+def test_a_relay_whose_links_keep_breaking_fetches_every_event_that_it_has_not_seen(losses, wait, fetched):
+    world, lost = cut_off(relay_losses=losses, wait=wait)
+    rejoin(world, lost, FIRST)
+    run(world)
+    assert (late(world, 0), late(world, 1), delivered(world, FIRST)) == (fetched, fetched, [1, 3, 5])
 
 
 def waiting_for_second():
