@@ -1,6 +1,7 @@
 """Write the fixtures of the unreleased formats again, or mark them as released."""
 
 import argparse
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -21,9 +22,14 @@ def rewrite(kind):
 
 
 def release(kinds):
-    """Freeze the fixtures of these kinds, the schema and the reference's names as those of this version."""
+    """Freeze the fixtures of these kinds, the schema and the reference's names as those of this version.
+
+    The regression check's baseline is renewed too, so that the next changes are compared with this release.
+    """
     if missing := names.lacking_upgrade_step():
         sys.exit("these names are gone, but the changelog has no upgrade step for them:\n" + "\n".join(missing))
+    if subprocess.call([sys.executable, "-m", "tests.baseline", "--write"], cwd=names.ROOT):
+        sys.exit("the regression check found a fault, so nothing was released")
     for kind in kinds:
         archive = fixtures.unreleased_archive(kind)
         archive.rename(archive.with_name(f"{stored.name_of(archive)}-{__version__}{stored.SUFFIX}"))
