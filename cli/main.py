@@ -1,7 +1,7 @@
 """Find the subcommand, parse its arguments, and turn errors into messages and exit codes.
 
-Each subcommand is a module of `commands/` that implements `Command`. These modules import third-party libraries only
-inside functions, so that help works before anything is installed.
+Each subcommand is a module that implements `Command`, in `commands/` here or in an extension. These modules import
+third-party libraries only inside functions, so that help works before anything is installed.
 """
 
 import argparse
@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from roamcast import compiled
+from roamcast import compiled, installed
 from roamcast.cli import IS_DEVICE_PACKAGE, console, signals
 from roamcast.cli.arguments import Parser, suggest, walk
 from roamcast.cli.console import OutputError, print_error
@@ -88,7 +88,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def commands() -> list[str]:
     """Return the names of the subcommands, without importing their modules."""
     modules = pkgutil.iter_modules([str(Path(__file__).with_name("commands"))])
-    return sorted(module.name for module in modules if not module.name.startswith("_"))
+    own = [module.name for module in modules if not module.name.startswith("_")]
+    return sorted([*own, *installed.members("commands")])
 
 
 def build_parser(name: str) -> Parser:
@@ -128,14 +129,17 @@ def _dispatch(arguments: list[str]) -> int:
 
 
 def _load(name: str) -> Command:
-    return cast(Command, importlib.import_module(f"roamcast.cli.commands.{name}"))
+    if remedy := installed.why_missing("commands", name):
+        raise UserError(f"{name}: {remedy}")
+    module = installed.members("commands").get(name, f"roamcast.cli.commands.{name}")
+    return cast(Command, importlib.import_module(module))
 
 
 def _print_help() -> None:
     print(f"usage: roamcast COMMAND ...\n\n{DESCRIPTION}")
-    installed = commands()
+    available = commands()
     for title, group in GROUPS.items():
-        names = [name for name in group if name in installed]
+        names = [name for name in group if name in available]
         if names:
             print(f"\n{title}:")
         for name in names:

@@ -240,7 +240,7 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    examples = [*modules("docs/examples/prophet"), *modules("node/strategies/baselines")]
+    examples = [*modules("docs/examples/prophet"), *modules("extensions/rivals/protocols")]
     for path in [
         ROOT / "node/strategies/mesh/structureless.py",
         ROOT / "node/strategies/mesh/semi_probabilistic.py",

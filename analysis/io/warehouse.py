@@ -468,7 +468,7 @@ def _select(schema: pa.Schema, columns: Sequence[str] | None) -> list[str]:
 
 @cache
 def _record_schema_digest() -> str:
-    return hashlib.sha256((node_schema.FOLDER / "records.toml").read_bytes()).hexdigest()
+    return json_digest(node_schema.read("records.toml"))
 
 
 def json_digest(value: object) -> str:

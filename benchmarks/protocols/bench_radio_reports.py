@@ -14,7 +14,7 @@ from unittest.mock import patch
 from benchmarks import measured
 from roamcast import topologies
 from roamcast.experiments.studies.backends import measure_scenario
-from roamcast.node.strategies.baselines.aodv import Aodv
+from roamcast.extensions.rivals.protocols.aodv import Aodv
 from roamcast.node.strategies.strategy import MeshStrategy
 
 PAGE = measured.ROOT / "docs/concepts/baselines.md"

@@ -25,7 +25,7 @@ from roamcast.cli.console import info
 MODULE_LIST = "cli/compiler/modules.toml"
 SETUP_SCRIPT = "cli/compiler/mypyc_setup.py"
 MYPY_PLUGIN = "cli/compiler/float_sums.py"
-NODE_USERS = ("cli", "emulation", "experiments", "field", "node")  # the packages that may extend a compiled class
+NODE_USERS = ("cli", "emulation", "experiments", "extensions", "field", "node")  # may extend a compiled class
 
 
 class BuildError(Exception):
@@ -104,12 +104,17 @@ def compiled_files() -> list[Path]:
             path = compiled.SOURCES / name
             if path.is_dir():
                 files.update(path.rglob("*.py"))
-            else:
+            elif not _is_of_missing_extension(name):
                 files.add(path)
         return files
 
     files = expand(listed["include"]) - expand(listed["exclude"])
     return sorted(file for file in files if file.stem.isidentifier() and file.stem != "__init__")
+
+
+def _is_of_missing_extension(name: str) -> bool:
+    package, *inner = name.split("/")
+    return package == "extensions" and not (compiled.SOURCES / package / inner[0] / "__init__.py").is_file()
 
 
 def source_files() -> list[Path]:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 # The packages whose imports are followed. Those of the others would lead to every trace format.
-FOLLOWED = ("emulation", "experiments", "node")
+FOLLOWED = ("emulation", "experiments", "extensions", "node")
 
 
 def import_closure(root: Path, modules: Iterable[Path]) -> list[Path]:
@@ -34,6 +34,7 @@ def _imported_files(root: Path, path: Path) -> Iterator[Path]:
 
 
 def file_of(root: Path, module: str) -> Path | None:
-    """Return the file of a module of Roamcast, if there is such a module."""
+    """Return the file that gives the types of a module of Roamcast, if there is such a module."""
     base = root.joinpath(*module.split(".")[1:])
-    return next((file for file in (base.with_suffix(".py"), base / "__init__.py") if file.is_file()), None)
+    candidates = (base.with_suffix(".pyi"), base.with_suffix(".py"), base / "__init__.py")
+    return next((file for file in candidates if file.is_file()), None)

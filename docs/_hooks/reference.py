@@ -25,7 +25,7 @@ from roamcast.analysis.definitions import registry
 from roamcast.analysis.io import schema as columns
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
-from roamcast.emulation.middleware import mqtt, zenoh
+from roamcast.extensions.rivals.adapters import mqtt, zenoh
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient

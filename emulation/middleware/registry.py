@@ -6,10 +6,9 @@ from typing import NamedTuple
 
 from pydantic import ValidationError
 
+from roamcast import installed
 from roamcast.emulation.linux import programs
 from roamcast.emulation.middleware.adapter import Adapter, Settings
-from roamcast.emulation.middleware.mqtt import Mqtt
-from roamcast.emulation.middleware.zenoh import Zenoh
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.schema import plugins
 from roamcast.topologies import Scenario
@@ -17,7 +16,6 @@ from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.schema_errors import from_validation
 
 ADAPTERS: plugins.PluginKind = ("roamcast.adapters", "ROAMCAST_MIDDLEWARE_PLUGINS", "ADAPTER")
-BUILT_IN: dict[str, type[Adapter]] = {"mqtt": Mqtt, "zenoh": Zenoh}
 
 
 class System(NamedTuple):
@@ -44,18 +42,23 @@ class System(NamedTuple):
     def manifest_entry(self) -> dict[str, object]:
         """Return the name, all settings and the libraries' versions."""
         versions = {
-            package: installed.version
+            package: found.version
             for package in self.adapter.libraries.values()
-            for installed in metadata.distributions(name=package)
+            for found in metadata.distributions(name=package)
         }
         return {"system": self.name, "settings": self.settings.model_dump(mode="json"), "libraries": versions}
+
+
+def built_in() -> dict[str, type[Adapter]]:
+    """Return the adapters of the extensions, by name."""
+    return {name: import_module(module).ADAPTER for name, module in installed.members("adapters").items()}
 
 
 def missing_programs() -> list[str]:
     """Return a message, with its fix, for each built-in system that lacks a program."""
     return [
         problem
-        for name, adapter in BUILT_IN.items()
+        for name, adapter in built_in().items()
         for problem in programs.missing(adapter.programs, f"middleware {name}")
     ]
 
@@ -65,15 +68,17 @@ def selected(scenario: Scenario) -> System | None:
     if scenario.middleware is None:
         return None
     name = scenario.middleware.system
-    installed = {plugin.name: plugin for plugin in plugins.discover(ADAPTERS)}
-    if plugin := installed.get(name):
+    users = {plugin.name: plugin for plugin in plugins.discover(ADAPTERS)}
+    if plugin := users.get(name):
         adapter = plugin.value
         if not (isinstance(adapter, type) and issubclass(adapter, Adapter)) or inspect.isabstract(adapter):
             raise plugins.PluginError(
                 f"{plugin.source}: found {adapter!r}; expected a subclass of Adapter with start, subscribe and publish"
             )
-    elif not (adapter := BUILT_IN.get(name)):
-        known = ", ".join(map(show, [*BUILT_IN, *installed]))
+    elif not (adapter := built_in().get(name)):
+        if remedy := installed.why_missing("adapters", name):
+            raise WorkloadError(f"middleware.system: found {show(name)}; {remedy}")
+        known = ", ".join(map(show, [*built_in(), *users]))
         raise WorkloadError(f"middleware.system: found {show(name)}; expected {known}, or an adapter in {ADAPTERS[1]}")
     try:
         settings = adapter.settings_model.model_validate(scenario.middleware.settings, context=scenario.naming)

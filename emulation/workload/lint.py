@@ -15,7 +15,7 @@ from roamcast.node.filters.location.attributes import X, Y, destination_of
 from roamcast.node.filters.location.geometry import Rectangle
 from roamcast.node.layers.signatures import SIGNATURE_BYTES
 from roamcast.node.schema.config import FLOODING_STRATEGIES, base_of
-from roamcast.node.strategies.mesh.flooding import rebroadcast_rate
+from roamcast.node.strategies.mesh.forwarding import rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.node.wire.events import size_of
 from roamcast.topologies.scenario.inputs.churn import Spans, is_down

@@ -23,12 +23,13 @@ REQUIREMENTS = ("trio", "anyio", "cbor2")
 EXTRAS = {"sign": "cryptography", "encryption": "cryptography", "mqtt": "paho-mqtt"}
 # By folder, the patterns of its files. pyproject.toml holds the same files to PYTHON.
 FILES = {
-    ".": "__init__.py compiled.py errors.py toml_file.py py.typed",
+    ".": "__init__.py compiled.py errors.py installed.py toml_file.py py.typed",
     "node": "**/*.py **/*.toml **/*.service",
     "cli": "__init__.py __main__.py arguments.py attributes.py console.py durable_output.py errors.py hosts.py "
     "keys.py location.py main.py signals.py bootstrap/__init__.py bootstrap/extras.py",
     "cli/commands": "__init__.py doctor.py journal.py key.py mqtt.py node.py pub.py radio.py status.py sub.py",
     "emulation": "__init__.py linux/__init__.py linux/kernel.py",
+    "extensions": "__init__.py catalog.json rivals/*.* rivals/protocols/*.py",
     "field": "__init__.py fleet/__init__.py fleet/device/**/*.py fleet/management/*.py",
     "migrations": "__init__.py checkpoint.py formats.py keys.py node_log.py node_state.py renames.py runs.py",
     "util": "__init__.py garbage_collection.py operating_system.py sudo.py",

@@ -8,10 +8,11 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from roamcast import toml_file
+from roamcast import installed, toml_file
 from roamcast.errors import RoamcastError
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
@@ -278,7 +279,7 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     if isinstance(values.get("seeds"), list):
         values["seeds"] = seeds.join(values["seeds"])
     keys = known_keys() | {"parameters": Key("parameters", "table")}
-    problems = list(table_errors(keys, values))
+    problems = list(table_errors(keys, values, partial(installed.why_missing, "keys")))
     valid = _valid_values(keys, values)
     floats: dict[str, Any] = {name: float(value) for name, value in valid.items() if keys[name].kind == "float"}
     config = NodeConfig(**valid | floats)

@@ -15,8 +15,8 @@ from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.endpoint import Endpoint
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
+from roamcast.node.wire.classes import CLASSES
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
-from roamcast.node.wire.messages import CLASSES
 
 # This many bytes before a signature tell a publisher's keys apart, so that a receiver verifies with only one.
 KEY_HINT_BYTES = 2

@@ -1,4 +1,4 @@
-"""The schemas of datagrams, messages and records, read from the TOML files in this folder.
+"""The schemas of datagrams, messages and records, read from the TOML files in this folder and in extensions.
 
 The codec, the analysis tables and the dissectors are all built from them. The analysis imports no other part of the
 node, so this package imports none either.
@@ -12,6 +12,8 @@ from collections.abc import Collection
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
+
+from roamcast import installed
 
 FOLDER = Path(__file__).resolve().parent
 
@@ -49,6 +51,9 @@ class MessageSchema(NamedTuple):
     fields: tuple[Field, ...]
     priority: str = "normal"  # in a channel
     exchange: str = "normal"  # the treatment during a planned exchange
+    traits: tuple[str, ...] = ()  # of TRAITS
+    filters: tuple[str, ...] = ()  # the fields that hold filters or their hashes
+    reveals: str = ""  # the only choice of `tree` that sends it
 
     @property
     def class_name(self) -> str:
@@ -99,6 +104,9 @@ UNSIGNED = {"u8": 8, "u16": 16, "u32": 32, "u64": 64, "node": 32, "epoch": 32}
 BOUNDED = ("text", "bytes", "list")
 PLAIN = (*UNSIGNED, "f64", "bool", "attributes", "filter", "message")
 MESSAGE_OPTIONS = {"priority": ("normal", "urgent", "backfill"), "exchange": ("normal", "unaffected", "table_update")}
+TRAITS = ("envelope", "carries_events", "wraps_event", "droppable", "recovery", "updates_routes")
+# These keys of a message guide the node's code. They are no part of the wire format, so runs do not store them.
+LOCAL_KEYS = ("traits", "filters", "reveals")
 RECORD_PLAIN = ("int", "float", "text", "bool")
 # The named structs of records.toml, in its own notation.
 RECORD_NAMES = {
@@ -255,11 +263,15 @@ def check_keys(where: str, table: Collection[str], required: str, optional: str)
 
 def _message(name: str, table: dict[str, Any]) -> MessageSchema:
     where = f"messages.toml: [{name}]"
-    check_keys(where, table, required="code scope family doc fields", optional="inside priority exchange")
+    check_keys(where, table, "code scope family doc fields", " ".join(["inside", *MESSAGE_OPTIONS, *LOCAL_KEYS]))
     options = {key: table[key] for key in MESSAGE_OPTIONS if key in table}
     for key, value in options.items():
         if value not in MESSAGE_OPTIONS[key]:
             raise SchemaError(f"{where} {key}: {value!r} is none of {', '.join(MESSAGE_OPTIONS[key])}")
+    if unknown := set(table.get("traits", ())) - set(TRAITS):
+        raise SchemaError(f"{where} traits: {min(unknown)!r} is none of {', '.join(TRAITS)}")
+    options |= {key: tuple(table.get(key, ())) for key in ("traits", "filters")}
+    options["reveals"] = table.get("reveals", "")
     if type(table["code"]) is not int or not 0 <= table["code"] <= 255:
         raise SchemaError(f"{where} code: {table['code']!r} is not a number from 0 to 255")
     if table["scope"] not in ("hop", "link"):
@@ -357,10 +369,31 @@ def _value_errors(where: str, value: Any, declared: RecordType) -> list[str]:
 
 @cache
 def read(name: str) -> dict[str, Any]:
-    """Return the tables of a schema file. All callers share them."""
+    """Return the tables of a schema file, with those that extensions add under its name. All callers share them."""
+    tables = read_file(FOLDER / name)
+    for path in installed.files(name):
+        _merge(tables, read_file(path), str(path))
+    return tables
+
+
+def read_file(path: Path) -> dict[str, Any]:
+    """Return the tables of one schema file. Raises SchemaError."""
     import tomllib  # programs that only talk to a node read no schema
 
     try:
-        return tomllib.loads((FOLDER / name).read_text(encoding="utf-8"))
+        return tomllib.loads(path.read_text(encoding="utf-8"))
     except (OSError, tomllib.TOMLDecodeError) as error:
-        raise SchemaError(f"{name}: {error}") from error
+        raise SchemaError(f"{path.name}: {error}") from error
+
+
+def _merge(tables: dict[str, Any], additions: dict[str, Any], where: str) -> None:
+    """Add tables, keys and the items of lists. Raises SchemaError for a second value, since nothing is replaced."""
+    for key, value in additions.items():
+        if key not in tables:
+            tables[key] = value
+        elif isinstance(value, dict):
+            _merge(tables[key], value, f"{where}: {key}")
+        elif isinstance(value, list):
+            tables[key] += value
+        else:
+            raise SchemaError(f"{where}: {key} is defined already; an extension can only add to a schema")

@@ -24,11 +24,11 @@ class Wire:
 
 @cache
 def describe() -> Description:
-    """Return this version's schemas without their prose."""
+    """Return this version's schemas without their prose, and without what only guides the node's code."""
     return {
         "header": _without_docs(schema.read("header.toml")),
         "flags": _FLAGS,
-        "messages": _without_docs(schema.read("messages.toml")),
+        "messages": {name: _on_the_wire(table) for name, table in schema.read("messages.toml").items()},
         "records": {kind: table["fields"] for kind, table in schema.read("records.toml").items()},
     }
 
@@ -77,6 +77,10 @@ def all_families() -> dict[str, str]:
 @cache
 def _released_wires() -> list[Wire]:
     return [wire_from(description) for description in runs.released_schemas()]
+
+
+def _on_the_wire(message: dict[str, Any]) -> Any:
+    return _without_docs({key: value for key, value in message.items() if key not in schema.LOCAL_KEYS})
 
 
 def _without_docs(value: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Generates Python from the schemas: the message classes and the configuration keys.
+"""Generates files from the schemas: the message classes, the types of the settings, and the catalog of extensions.
 
     python -m roamcast.node.schema.generate    # rewrites outdated files and prints their paths
 
@@ -7,8 +7,10 @@ A test checks that the generated files are current.
 
 import json
 from pathlib import Path
+from typing import Any
 
-from roamcast.node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages
+from roamcast import installed
+from roamcast.node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages, read_file
 from roamcast.node.schema.key import Key
 
 NODE = FOLDER.parent
@@ -23,29 +25,18 @@ _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
     "filter": "Filter",
     "message": "Message",
 }
-# The sets of message classes, each with the key and the value in messages.toml that select its members.
-_SETS = {
-    "URGENT": ("priority", "urgent"),
-    "BACKFILL": ("priority", "backfill"),
-    "UNAFFECTED_BY_EXCHANGE": ("exchange", "unaffected"),
-    "TABLE_UPDATES": ("exchange", "table_update"),
-}
 _MESSAGES = '''\
-"""Written by `python -m roamcast.node.schema.generate` from schema/messages.toml; do not edit."""
+"""Written by `python -m roamcast.node.schema.generate` from {source}; do not edit."""
 
 from collections.abc import Mapping
 from typing import Any, Final, final
 
 from roamcast.node.filters.language import Filter, Value
+from roamcast.node.schema.message import Message
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.wire.message import Message, describe_classes
 
 
-{classes}
-
-CLASSES: Final[dict[str, type[Message]]] = describe_classes()
-{sets}
-'''
+{classes}'''
 
 
 _CLASS = '''\
@@ -64,7 +55,8 @@ class {table.class_name}(Message):
 
 
 _KEYS = '''\
-"""Written by `python -m roamcast.node.schema.generate` from schema/config.toml; do not edit."""
+"""Written by `python -m roamcast.node.schema.generate` from each config.toml; do not edit."""
+
 from dataclasses import dataclass
 
 
@@ -78,7 +70,40 @@ class Keys:
 
 def files() -> dict[Path, str]:
     """Return the expected text of each generated file."""
-    return {NODE / "wire" / "messages.py": _messages(), FOLDER / "config_types.py": _keys()}
+    generated = {
+        NODE / "wire" / "messages.py": _messages(FOLDER / "messages.toml", "schema/messages.toml"),
+        FOLDER / "config_types.pyi": _keys(),
+        installed.CATALOG: _catalog(),
+    }
+    for path in installed.files("messages.toml"):
+        generated[path.with_suffix(".py")] = _messages(path, path.name)
+    return generated
+
+
+def _catalog() -> str:
+    """Return the names that each extension offers to users. A deleted extension keeps its entry."""
+    catalog = json.loads(installed.CATALOG.read_bytes())
+    for name in installed.names():
+        catalog[name] = _offered(installed.FOLDER / name)
+    return json.dumps(catalog, indent=2, sort_keys=True) + "\n"
+
+
+def _offered(extension: Path) -> dict[str, list[str]]:
+    settings = extension / "config.toml"
+    tables = read_file(settings) if settings.exists() else {}
+    offered = {
+        "keys": [key for key, table in tables.items() if "type" in table],
+        "choices": [f"{key}={choice}" for key, table in tables.items() for choice in _new_choices(table)],
+    }
+    for kind in ("commands", "adapters"):
+        members = installed.members(kind).items()
+        offered[kind] = [name for name, module in members if f".{extension.name}.{kind}." in module]
+    return offered
+
+
+def _new_choices(table: dict[str, Any]) -> list[str]:
+    """Return the choices that a table adds to a key of the core. Those without a `doc` only get further fields."""
+    return [] if "type" in table else [name for name, choice in table.get("choices", {}).items() if "doc" in choice]
 
 
 def _keys() -> str:
@@ -94,16 +119,9 @@ def _literal(value: object) -> str:
     return json.dumps(value) if isinstance(value, str) else repr(value)
 
 
-def _messages() -> str:
-    return _MESSAGES.format(
-        sets="\n".join(_set(name, key, value) for name, (key, value) in _SETS.items()),
-        classes="\n\n".join(_class(table) for table in messages().values()),
-    )
-
-
-def _set(name: str, key: str, value: str) -> str:
-    members = ", ".join(table.class_name for table in messages().values() if getattr(table, key) == value)
-    return f"{name}: Final[frozenset[type[Message]]] = frozenset({{{members}}})"
+def _messages(path: Path, source: str) -> str:
+    classes = [_class(messages()[name]) for name in read_file(path)]
+    return _MESSAGES.format(source=source, classes="\n\n".join(classes))
 
 
 def _class(table: MessageSchema) -> str:

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 import reprlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from roamcast import installed
 from roamcast.node.schema import SchemaError, check_keys
 
 if TYPE_CHECKING:
@@ -92,16 +93,25 @@ class Key(NamedTuple):
         if self.longest and len(value) > self.longest:
             return self.name, f"{len(value)} characters", f"at most {self.longest}"
         if self.choices and value not in self.choices:
+            if remedy := installed.why_missing("choices", f"{self.name}={value}"):
+                return self.name, quote(value), f"{alternatives(self.choices)}; {remedy}"
             others = f", or {self.other_choices}" if self.other_choices else ""
             return self.name, quote(value), alternatives(self.choices) + others
         return None
 
 
-def table_errors(keys: Mapping[str, Key], table: Mapping[str, Any]) -> Iterator[str]:
-    """Yield "KEY: problem" for each unknown key, invalid value and missing key of a table."""
+def table_errors(
+    keys: Mapping[str, Key], table: Mapping[str, Any], why_missing: Callable[[str], str | None] = lambda name: None
+) -> Iterator[str]:
+    """Yield "KEY: problem" for each unknown key, invalid value and missing key of a table.
+
+    `why_missing` may explain an unknown key.
+    """
     misspelled: list[str] = []
     for name, value in table.items():
-        if name not in keys:
+        if name not in keys and (remedy := why_missing(name)):
+            yield f"{name}: {remedy}"
+        elif name not in keys:
             near = get_close_matches(name, keys, 1)
             misspelled += near
             yield f"{name}: no such key" + (f"; did you mean {near[0]}?" if near else "")

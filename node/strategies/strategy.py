@@ -8,7 +8,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.node.strategies.mesh.mpr import select_relays
+from roamcast.node.strategies.mesh.relays import select_relays
 from roamcast.node.strategies.mesh.subscribers import Subscribers
 from roamcast.node.types import EventId, SendFailure
 from roamcast.node.util.containers import BoundedDict

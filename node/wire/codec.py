@@ -14,10 +14,11 @@ from typing import Any, Final
 from roamcast.node import schema
 from roamcast.node.filters.language import Attributes, Filter
 from roamcast.node.schema import canonical
+from roamcast.node.schema.message import Message
 from roamcast.node.wire import fields
+from roamcast.node.wire.classes import CLASSES
 from roamcast.node.wire.fields import ARRAY, INLINE_LIMIT, MAX_DEPTH, UNSIGNED, FieldType, Invalid, head, read_head
-from roamcast.node.wire.message import Message
-from roamcast.node.wire.messages import CLASSES, Event, TaggedEvent
+from roamcast.node.wire.messages import Event, TaggedEvent
 
 __all__ = [
     "EVENTS", "MAX_EVENT", "MAX_FILTER_MESSAGE", "MAX_FILTER_STEPS", "MAX_MESSAGE", "MAX_STEPS",

@@ -15,9 +15,9 @@ from typing import Final, NamedTuple, Protocol
 
 from roamcast.node import schema
 from roamcast.node.schema import encryption
+from roamcast.node.schema.message import Message
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.wire.codec import Malformed, TooLong, decode_body, decodes_to_itself, encode_body, encoded_size
-from roamcast.node.wire.message import Message
 
 __all__ = [
     "MAX_BODY", "MAX_DATAGRAM", "PORT", "Datagram", "MacContext", "decode", "encode", "fits", "overhead", "verify",

@@ -88,7 +88,7 @@ def _in_context(chosen: Values) -> topologies.Scenario | None:
         for sections in ({}, without_clients):
             try:
                 scenario = scenario_of(context | chosen, sections)
-            except (topologies.ScenarioError, WorkloadError):
+            except topologies.ScenarioError, WorkloadError:
                 continue
             unused = {name for names, _ in config.unused_keys(scenario.node.model_dump()) for name in names}
             if unused.isdisjoint(chosen):

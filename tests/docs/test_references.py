@@ -39,7 +39,7 @@ def test_every_referenced_page_exists():
 def test_files_referenced_in_the_code_exist():
     """Checks docstrings and comments. Tests also mention files that they create themselves."""
     named = re.compile(
-        r"(?<![\w/.-])((?:node|mobility|topologies|emulation|analysis|cli|tests|docs|benchmarks)/[\w/]*\w\.(?:py|pyi|toml|md|html))\b"
+        r"(?<![\w/.-])((?:node|mobility|topologies|emulation|extensions|analysis|cli|tests|docs|benchmarks)/[\w/]*\w\.(?:py|pyi|toml|md|html))\b"
     )
     wrong = [
         f"{name}: {file}"
@@ -83,7 +83,7 @@ def test_links_and_files_of_a_page_exist(page):
     # files that the instructions create
     text = re.sub(r"^```\w+ \S+$", "```", page.read_text(encoding="utf-8"), flags=re.MULTILINE)
     links = [link for link in re.findall(r"\]\(([^)#]+)[^)]*\)", text) if "://" not in link]
-    packages = r"(?:node|mobility|topologies|emulation|analysis|cli|tests|docs|benchmarks)"
+    packages = r"(?:node|mobility|topologies|emulation|extensions|analysis|cli|tests|docs|benchmarks)"
     files = re.findall(rf"[`\s(]({packages}/[\w/.-]*\w\.\w+)\b", text)
     assert [link for link in links if not (page.parent / link).exists()] == []
     assert [file for file in files if not (ROOT / file).exists() and "/NAME" not in file] == []

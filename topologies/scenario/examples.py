@@ -6,6 +6,7 @@ import tomllib
 from itertools import takewhile
 from pathlib import Path
 
+from roamcast import installed
 from roamcast.node import schema
 from roamcast.node.schema import config
 from roamcast.topologies.scenario.errors import ScenarioError, suggest
@@ -26,7 +27,7 @@ def studies() -> dict[str, Path]:
 
 def strategies() -> dict[str, Path]:
     """Return the files of the strategies whose copies run as plug-ins, by name."""
-    return _node_modules("strategies/baselines")
+    return {path.stem: path for folder in installed.files("protocols") for path in sorted(folder.glob("[!_]*.py"))}
 
 
 def mechanisms() -> dict[str, Path]:

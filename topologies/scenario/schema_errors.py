@@ -8,6 +8,7 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
+from roamcast import installed
 from roamcast.migrations.renames import successor_of_setting
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
@@ -97,6 +98,8 @@ def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseMo
         return format_problem(
             path, key, "a key of a field node's node.toml", 'in a scenario, set node.secret = "emulated"'
         )
+    if "node" in problem["loc"] and (remedy := _missing_extension(problem)):
+        return format_problem(path, key, found, remedy)
     if kind == "extra_forbidden":
         return format_problem(path, key, "an unknown key", _unknown_key_hint(problem["loc"], schema))
     if kind == "missing" and isinstance(problem["loc"][-1], int):  # a pair with too few items
@@ -123,6 +126,12 @@ def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseMo
     if kind == "literal_error" and key in PLUGIN_KEYS:
         return format_problem(path, key, found, f"{_hint(kind, context)}, or {config.PLUGIN_HINT}")
     return format_problem(path, key, found, _hint(kind, context))
+
+
+def _missing_extension(problem: Mapping[str, Any]) -> str | None:
+    """Return the remedy if a key of [node], or its value, belongs to an extension that is not installed."""
+    name = problem["loc"][-1]
+    return installed.why_missing("keys", name) or installed.why_missing("choices", f"{name}={problem['input']}")
 
 
 def _hint(kind: str, context: Mapping[str, Any]) -> str:

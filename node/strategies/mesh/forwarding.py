@@ -17,6 +17,7 @@ from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.subscribers import WILDCARD
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
+from roamcast.node.util.ratelimit import Rate
 from roamcast.node.wire.events import AnyEvent, EventVersion, age_of, key_of, record_fields, untagged, version_of
 
 # An event that is older than this many seconds is late, and goes only to the clients that were subscribed at its
@@ -36,6 +37,11 @@ def is_late(event: Event, now: float, started_at: float, local: NodeId) -> bool:
     if event.message.source == local:
         return True
     return event.published_at < now - LATE_AFTER or event.published_at <= started_at
+
+
+def rebroadcast_rate(flood_rate: int) -> Rate:
+    """Return the token bucket for the setting `flood_rate`, which allows bursts of two seconds."""
+    return Rate(burst=2 * flood_rate, per_second=flood_rate)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

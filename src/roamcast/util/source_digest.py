@@ -6,7 +6,7 @@ from functools import cache
 from roamcast import compiled
 
 # The code of these packages determines a run's results.
-RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "experiments", "analysis")
+RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "experiments", "analysis", "extensions")
 DEVICE_PACKAGES = (*RESULT_PACKAGES, "field")  # those of a run with real devices
 
 

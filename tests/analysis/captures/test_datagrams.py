@@ -62,7 +62,7 @@ def test_envelopes_addressees_and_events():
 def test_frames_and_records_agree_on_what_is_an_envelope(table):
     outer = build.message(table.name, message=build.message("UNSUB"))
     [actual] = datagrams.decode_datagram(build.datagram(1, 1, outer)).messages
-    assert actual.type == ("UNSUB" if getattr(wire, table.class_name) in traffic._ENVELOPES else table.name)
+    assert actual.type == ("UNSUB" if wire.CLASSES[table.name] in traffic._ENVELOPES else table.name)
 
 
 @pytest.mark.parametrize("to", [None, 5])

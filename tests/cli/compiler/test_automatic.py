@@ -80,7 +80,7 @@ def test_a_sweep_counts_its_missing_runs_and_its_workers(planned, jobs, builds, 
 @pytest.mark.expensive
 def test_a_run_builds_once_and_an_unrelated_edit_keeps_the_build(checkout):
     assert roamcast(checkout, *RUN, "first").count("compiling") == 1
-    with (checkout / "node/strategies/baselines/aodv.py").open("a") as file:
+    with (checkout / "extensions/rivals/protocols/aodv.py").open("a") as file:
         file.write("EDITED = True\n")
     assert "compil" not in roamcast(checkout, *RUN, "second")
     assert was_compiled(checkout / "first")

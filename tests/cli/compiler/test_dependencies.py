@@ -24,7 +24,7 @@ def test_a_build_depends_on_its_modules_and_their_imports():
 @pytest.mark.extended
 def test_a_build_does_not_depend_on_unrelated_modules():
     unrelated = {
-        "node/strategies/baselines/aodv.py",
+        "extensions/rivals/protocols/aodv.py",
         "node/client/mqtt/bridge.py",
         "mobility/io/ns2/reader.py",
         "emulation/runner.py",

@@ -66,7 +66,7 @@ def every_message() -> list[bytes]:
     """A datagram for each message of the schema."""
     found = []
     for table in schema.messages().values():
-        message = getattr(wire, table.class_name)(*(sample(field.type) for field in table.fields))
+        message = wire.CLASSES[table.name](*(sample(field.type) for field in table.fields))
         found.append(wire.encode(ME, 1, [message if table.scope == "hop" else wire.Data((), message)]))
     return found
 

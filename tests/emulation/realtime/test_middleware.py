@@ -34,7 +34,7 @@ async def test_a_restarted_host_publishes_only_the_events_since_its_start(tmp_pa
 
     calls = []
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setitem(registry.BUILT_IN, "mqtt", Echo)
+    monkeypatch.setattr(registry, "built_in", lambda: {"mqtt": Echo})
     monkeypatch.setattr(middleware, "os", SimpleNamespace(setpriority=max, PRIO_PGRP=0))
     for folder in ("nodes", "programs"):
         (tmp_path / folder).mkdir()

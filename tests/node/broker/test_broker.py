@@ -318,7 +318,7 @@ class MessageFuzzer:
         self.inside = [table for table in schema.messages().values() if table.inside]
 
     def message(self, table):
-        cls = getattr(wire, table.class_name)
+        cls = wire.CLASSES[table.name]
         message = cls(*[self.value(field.type) for field in table.fields])
         if self.channels and hasattr(message, "recipients"):
             message = message._replace(recipients=(self.rng.choice(self.channels),))

@@ -12,10 +12,10 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.observe import observe
+from roamcast.extensions.rivals.protocols import aodv, odmrp, olsr
 from roamcast.node.broker import plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.plugins import PluginCrash, PluginError
-from roamcast.node.strategies.baselines import aodv, odmrp, olsr
 from tests.node.support.plugins import PROPHET, loaded
 from tests.node.support.radio_world import RadioWorld
 from tests.support import command

@@ -202,7 +202,7 @@ class Fuzzer(Attacker):
         return message._replace(**{field.name: new})
 
     def _generate(self, message: schema.MessageSchema) -> wire.Message:
-        return getattr(wire, message.class_name)(*(self._value(field.type, field.name) for field in message.fields))
+        return wire.CLASSES[message.name](*(self._value(field.type, field.name) for field in message.fields))
 
     def _number(self, name: str, bits: int) -> int:
         rng = self._rng

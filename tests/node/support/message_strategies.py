@@ -53,7 +53,7 @@ def field(kind: schema.Type) -> st.SearchStrategy:
 
 
 def message(table: schema.MessageSchema) -> st.SearchStrategy[wire.Message]:
-    return st.builds(getattr(wire, table.class_name), *(field(one.type) for one in table.fields))
+    return st.builds(wire.CLASSES[table.name], *(field(one.type) for one in table.fields))
 
 
 def inside_messages() -> st.SearchStrategy[wire.Message]:

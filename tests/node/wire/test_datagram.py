@@ -68,7 +68,7 @@ def test_message_round_trip(message):
 
 def test_every_message_has_its_class_and_its_names():
     for table in schema.messages().values():
-        cls = getattr(wire, table.class_name)
+        cls = wire.CLASSES[table.name]
         assert (cls.code, cls.name, cls.family, cls.scope) == (
             table.code,
             table.name,

@@ -34,7 +34,7 @@ def sample_message(table: schema.MessageSchema, inner: wire.Message | None = Non
             return value(kind.items[0])
         return inner if kind.kind == "message" else SAMPLES.get(kind.kind, 1)
 
-    return getattr(wire, table.class_name)(*(value(field.type) for field in table.fields))
+    return wire.CLASSES[table.name](*(value(field.type) for field in table.fields))
 
 
 def nested(twice: bool) -> Iterator[bytes]:

@@ -37,6 +37,8 @@ from roamcast.node.core.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.fsm import State, Transitions, transition
 
+UNAFFECTED = wire.select(lambda table: table.exchange == "unaffected")
+TABLE_UPDATES = wire.select(lambda table: table.exchange == "table_update")
 REQUEST_BACKFILL = wire.Sub((), 0)  # relayed to a new end: request a backfill over the new link
 SEND_BACKFILL = wire.Sub((), MAX_SINCE)  # relayed to a new end: send a backfill over the new link
 FALLBACKS = ("link_lost", "timeout", "overflow")  # reasons for aborting an exchange
@@ -134,9 +136,7 @@ class Participant:
         if isinstance(message, wire.AnyEvent):
             self.colors.send(links, message)
             return
-        allowed = [
-            link for link in links if type(message) in wire.UNAFFECTED_BY_EXCHANGE or not self._is_events_only(link)
-        ]
+        allowed = [link for link in links if type(message) in UNAFFECTED or not self._is_events_only(link)]
         if len(allowed) < len(links) and _requests_backfill(message):
             self._defer_backfill_request()
         if allowed:
@@ -150,7 +150,7 @@ class Participant:
 
     def intercept(self, link: LinkId, message: wire.Message) -> bool:
         """Handle another component's message and return True, or return False if the exchange does not affect it."""
-        if not self.is_on_cycle(link) or type(message) in wire.UNAFFECTED_BY_EXCHANGE:
+        if not self.is_on_cycle(link) or type(message) in UNAFFECTED:
             return False
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
@@ -158,7 +158,7 @@ class Participant:
             self._ctx.listener.link_message(link, wire.Sub(message.filters, message.since))
         elif link == self.links.new:
             return self._intercept_on_new_link(message)
-        elif not self._is_events_only(link) or type(message) not in wire.TABLE_UPDATES | {wire.Stop}:
+        elif not self._is_events_only(link) or type(message) not in TABLE_UPDATES | {wire.Stop}:
             return False
         elif type(message) is wire.Stop or self._relaying_ended:
             self._endpoint.dropped("exchanging")  # a handoff's STOP would overtake the relayed filters; it is resent
@@ -172,7 +172,7 @@ class Participant:
         self._must_send_backfill |= _requests_backfill(message)
         if type(message) is wire.Stop and self.links.new not in self.unlocked:
             self._endpoint.dropped("exchanging")  # the filters that a STOP must follow are still withheld
-        elif self.committed or (type(message) in wire.TABLE_UPDATES and self._relaying_ended):
+        elif self.committed or (type(message) in TABLE_UPDATES and self._relaying_ended):
             return False
         elif len(self._early) < MAX_EARLY:
             self._early.append(message)
@@ -222,9 +222,7 @@ class Participant:
         is_first_separator = inner == wire.Separator(self.token, self.plan.left) and self.phase is not Phase.RELAYED
         if inner == REQUEST_BACKFILL:
             self._defer_backfill_request()
-        elif not self._relaying_ended and (
-            is_first_separator or (type(inner) in wire.TABLE_UPDATES and _can_relay(inner))
-        ):
+        elif not self._relaying_ended and (is_first_separator or (type(inner) in TABLE_UPDATES and _can_relay(inner))):
             self._relay(inner)
         else:
             return False

@@ -4,9 +4,9 @@ import math
 
 import pytest
 
+from roamcast.extensions.rivals.protocols.aodv import RouteError
 from roamcast.node import wire
 from roamcast.node.core.parts import message_codec
-from roamcast.node.strategies.baselines.aodv import RouteError
 from roamcast.node.types import Peer
 from tests.node.support.strategies.mesh_node import MeshNode
 

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.strategies.baselines.olsr import MAX_PIGGYBACKED, Hello, Packet, TopologyControl
+from roamcast.extensions.rivals.protocols.olsr import MAX_PIGGYBACKED, Hello, Packet, TopologyControl
 from tests.node.support.strategies.baseline_world import BaselineWorld
 
 # Host 0 reaches host 3 over 1 and 2, or by a detour over 4, 5 and 6.

@@ -2,8 +2,8 @@
 
 import pytest
 
+from roamcast.extensions.rivals.protocols.aodv import UNKNOWN, Aodv, RouteError, RouteReply, RouteRequest
 from roamcast.node.filters import parse
-from roamcast.node.strategies.baselines.aodv import UNKNOWN, Aodv, RouteError, RouteReply, RouteRequest
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_node import EVERYBODY, BaselineNode
 

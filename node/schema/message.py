@@ -1,9 +1,10 @@
-"""The base class of the messages that are generated from schema/messages.toml."""
+"""The base class of the messages that are generated from each messages.toml.
+
+It lies outside node/wire, because that package imports the messages of extensions.
+"""
 
 from collections.abc import Iterator
 from typing import Any, ClassVar, Self
-
-from roamcast.node import schema
 
 
 class Message:
@@ -51,16 +52,3 @@ class Message:
     def __repr__(self) -> str:
         fields = ", ".join([f"{name}={value!r}" for name, value in zip(self._fields, self.astuple())])
         return f"{type(self).__name__}({fields})"
-
-
-def describe_classes() -> dict[str, type[Message]]:
-    """Set the class variables of the generated classes from messages.toml. Return the classes by their names there."""
-    tables = {table.class_name: table for table in schema.messages().values()}
-    for cls in Message.__subclasses__():
-        table = tables[cls.__name__]
-        cls.code = table.code
-        cls.name = table.name
-        cls.family = table.family
-        cls.scope = table.scope
-        cls._fields = tuple([field.name for field in table.fields])
-    return {cls.name: cls for cls in Message.__subclasses__()}

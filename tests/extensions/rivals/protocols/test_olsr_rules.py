@@ -2,8 +2,8 @@
 
 import pytest
 
+from roamcast.extensions.rivals.protocols.olsr import Hello, Olsr, Packet, TopologyControl
 from roamcast.node.filters import parse
-from roamcast.node.strategies.baselines.olsr import Hello, Olsr, Packet, TopologyControl
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_node import BaselineNode
 

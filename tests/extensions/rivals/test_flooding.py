@@ -12,7 +12,7 @@ from roamcast.node import wire
 from roamcast.node.core.link.airtime import broadcast_cost
 from roamcast.node.core.link.unicast import one_hop
 from roamcast.node.schema.config import FLOODING_STRATEGIES
-from roamcast.node.strategies.mesh.mpr import select_relays
+from roamcast.node.strategies.mesh.relays import select_relays
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import event
 from tests.node.support.radio_world import RadioWorld

@@ -80,3 +80,6 @@ class Mqtt(Adapter):
         """paho queues publications while it is disconnected, but not subscriptions."""
         if topics := sorted(self._topics):
             self._client.subscribe([(topic, self.settings.qos) for topic in topics])
+
+
+ADAPTER = Mqtt

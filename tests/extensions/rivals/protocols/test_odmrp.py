@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.strategies.baselines.odmrp import JoinReply
+from roamcast.extensions.rivals.protocols.odmrp import JoinReply
 from tests.node.support.strategies.baseline_world import BaselineWorld
 
 MEMBER = "kind = 'a'"

@@ -2,7 +2,7 @@
 
 These are the baselines for mobile ad hoc networks. A random delay reduces collisions among the receivers of one
 broadcast. The variants are from Ni et al., "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999.
-mpr.py has another one.
+mpr_flooding.py has another one.
 
 An event is *new*, *waiting* for its delay, or *done*. Only its first copy can start the wait, and no event returns from
 being done. A variant differs only in whether the wait starts, how long it is, and whether it ends in a broadcast.
@@ -14,9 +14,9 @@ from roamcast.node.core.routing.strategy import Context
 from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.node.strategies.mesh.forwarding import RECENT_EVENTS
+from roamcast.node.strategies.mesh.forwarding import RECENT_EVENTS, rebroadcast_rate
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.util.ratelimit import Limit, Rate
+from roamcast.node.util.ratelimit import Limit
 from roamcast.node.wire.events import EventVersion, version_of
 
 # A rebroadcast waits up to this many seconds, so that the receivers of one broadcast do not send together (RFC 5148). A
@@ -25,11 +25,6 @@ JITTER = 0.01
 # `counter_flood` waits for up to this many airtimes of the event's frame. A node can count only the copies that fit
 # into its wait. Twice this wait doubles the latency, and saves hardly any more airtime.
 ASSESSMENT_FRAMES = 40
-
-
-def rebroadcast_rate(flood_rate: int) -> Rate:
-    """Return the token bucket for the setting `flood_rate`, which allows bursts of two seconds."""
-    return Rate(burst=2 * flood_rate, per_second=flood_rate)
 
 
 class Flooding(MeshStrategy):

@@ -118,3 +118,6 @@ class Zenoh(Adapter):
                 "shared_memory": {"enabled": False},  # large messages would bypass the radio
             },
         }
+
+
+ADAPTER = Zenoh

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node.strategies.baselines.aodv import RouteError, RouteReply, RouteRequest
+from roamcast.extensions.rivals.protocols.aodv import RouteError, RouteReply, RouteRequest
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_world import BaselineWorld
 

@@ -7,7 +7,8 @@ from unittest.mock import MagicMock, call
 
 import pytest
 
-from roamcast.emulation.middleware import Host, babel, mqtt, zenoh
+from roamcast.emulation.middleware import Host, babel
+from roamcast.extensions.rivals.adapters import mqtt, zenoh
 
 ADDRESSES = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
 

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcast.extensions.rivals.protocols.odmrp import Header, JoinReply, Odmrp
 from roamcast.node.filters import parse
-from roamcast.node.strategies.baselines.odmrp import Header, JoinReply, Odmrp
 from roamcast.node.strategies.strategy import EventId
 from tests.node.support.strategies.baseline_node import BaselineNode
 

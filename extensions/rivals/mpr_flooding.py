@@ -8,38 +8,19 @@ An event is *undecided* while only senders that are no two-way neighbors have br
 neighbor decides once and for all whether this node repeats the event. Relays are selected anew for each beacon.
 """
 
-from collections import Counter
-from collections.abc import Mapping, Set
-
+from roamcast.extensions.rivals.flooding import Flooding
+from roamcast.extensions.rivals.messages import Mprs
 from roamcast.node import schema, wire
 from roamcast.node.core.routing.strategy import Context
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.node.strategies.mesh.flooding import Flooding
 from roamcast.node.strategies.mesh.forwarding import RECENT_EVENTS
+from roamcast.node.strategies.mesh.relays import select_relays
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.events import EventVersion, version_of
 
 # A beacon names at most this many relays, as the schema allows.
 MAX_RELAYS = schema.bound("MPRS", "nodes")
-
-
-def select_relays(local: NodeId, neighbors: Mapping[NodeId, Set[NodeId]], by_degree: bool = False) -> list[NodeId]:
-    """Return relays that cover all two-hop neighbors, given each neighbor's own neighbors (RFC 6621, appendix B.4).
-
-    Of two that would cover equally many, the higher id wins. With `by_degree`, the one with more two-hop neighbors in
-    all comes first, as in OLSR (RFC 3626, section 8.3.1, step 4.2).
-    """
-    near = {local, *neighbors}
-    coverage = {node: theirs - near for node, theirs in neighbors.items()}
-    paths = Counter(target for targets in coverage.values() for target in targets)
-    relays = [node for node, targets in coverage.items() if any(paths[target] == 1 for target in targets)]
-    uncovered = set(paths).difference(*(coverage[node] for node in relays))
-    degrees = {node: len(targets) if by_degree else 0 for node, targets in coverage.items()}
-    while uncovered:
-        relays.append(max(coverage, key=lambda node: (len(coverage[node] & uncovered), degrees[node], node)))
-        uncovered -= coverage[relays[-1]]
-    return relays
 
 
 class MprFlooding(Flooding):
@@ -54,7 +35,7 @@ class MprFlooding(Flooding):
         self._neighbors: dict[NodeId, set[NodeId]] = {}  # the neighbors of each neighbor
         self._selectors: set[NodeId] = set()
         self._undecided: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)  # not yet heard from a two-way neighbor
-        self.hop_handlers[wire.Mprs] = self._mprs_received
+        self.hop_handlers[Mprs] = self._mprs_received
 
     def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
         self._neighbors[neighbor] = {node for node, _ in hello.heard}
@@ -62,9 +43,9 @@ class MprFlooding(Flooding):
     def beacon_messages(self) -> tuple[wire.Message, ...]:
         self._neighbors = {node: theirs for node, theirs in self._neighbors.items() if node in self._two_way}
         self._selectors.intersection_update(self._two_way)
-        return (wire.Mprs(tuple(select_relays(self._local, self._neighbors)[:MAX_RELAYS])),)
+        return (Mprs(tuple(select_relays(self._local, self._neighbors)[:MAX_RELAYS])),)
 
-    def _mprs_received(self, sender: Peer, message: wire.Mprs) -> None:
+    def _mprs_received(self, sender: Peer, message: Mprs) -> None:
         if self._local in message.nodes and sender.node in self._two_way:
             self._selectors.add(sender.node)
         else:
