@@ -2,5 +2,5 @@
 
 import os
 
-# Whether this is the part of Roamcast that field/fleet/device_package.py selects, with only a device's commands.
+# Whether this is the part of Roamcast that a fleet installs on its devices, with only their commands.
 IS_DEVICE_PACKAGE = not os.path.exists(f"{__path__[0]}/commands/run.py")

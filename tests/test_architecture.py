@@ -111,7 +111,7 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
             allowed |= {"anyio"}
         if relative(path) == "node/mypyc.py":
             allowed |= {"mypy_extensions"}  # only for type checkers
-        if relative(path) == "node/client/mqtt/connection.py":
+        if relative(path) == "extensions/deployment/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
         if relative(path) in ("node/core/link/auth/signing.py", "node/schema/encryption.py"):
             allowed |= {"cryptography"}  # an optional extra

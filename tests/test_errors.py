@@ -20,17 +20,17 @@ COMMAND_ONLY = (
     "analysis/live/server.py",
     "cli/",
     "emulation/capture/sniffer.py",
-    "field/collect.py",
-    "field/fleet/",
+    "extensions/deployment/collect.py",
+    "extensions/deployment/fleet/",
     "experiments/reproduction/",
     "node/host/checks.py",
     "node/host/daemon.py",
     "node/host/recording/journal_replay.py",
-    "node/host/network/wifi_control.py",
+    "extensions/deployment/radio/wifi_control.py",
     "node/host/network/wifi_setup.py",
     "node/host/startup.py",
-    "node/host/systemd.py",
-    "node/client/mqtt/",
+    "extensions/deployment/systemd.py",
+    "extensions/deployment/mqtt/",
 )
 FLAG = re.compile(r"--[a-z][a-z-]*")
 # A whole shell command is valid advice for a Python user too, where the API has no equivalent.

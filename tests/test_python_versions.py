@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.field.fleet import device_package
+from roamcast.extensions.deployment.fleet import device_package
 from tests.support.checkout import ROOT, relative, tracked_files
 
 VERSION = (ROOT / ".python-version").read_text().strip()
 OLDEST = "3.11"  # of Debian 12
 DEBIAN_PYTHON = "/usr/bin/python3"
-AGENT = "field/fleet/device/agent/"
+AGENT = "extensions/deployment/fleet/device/agent/"
 # Prints the files that a user's script and Roamcast's driver load into Mininet-WiFi's interpreter.
 LOADED_BY_MININET = """
 import sys, roamcast.mininet
@@ -80,7 +80,7 @@ def test_the_systems_python_loads_the_files_of_mininet():
 @pytest.mark.needs(DEBIAN_PYTHON)
 def test_the_systems_python_runs_the_agent():
     """On Debian 12, this is the Python of Raspberry Pi OS 12."""
-    from roamcast.field.fleet import ssh
+    from roamcast.extensions.deployment.fleet import ssh
 
     requests = [json.dumps([name, [], {}]) for name in ("platform", "stored_format")]
     command = [DEBIAN_PYTHON, "-I", "-S", "-c", ssh._LOADER, "3", ""]

@@ -20,10 +20,10 @@ def test_a_digest_covers_only_its_folders_and_files(tmp_path, monkeypatch):
     (tmp_path / "field").mkdir()
     monkeypatch.setattr(compiled, "SOURCES", tmp_path)
     digest = source_digest.__wrapped__
-    choices = [(), (DEVICE_PACKAGES,), (("field/ssh.py",),), (("field/other.py",),)]
-    (tmp_path / "field/other.py").write_text("x = 0")
+    choices = [(), (DEVICE_PACKAGES,), (("extensions/deployment/ssh.py",),), (("extensions/deployment/other.py",),)]
+    (tmp_path / "extensions/deployment/other.py").write_text("x = 0")
     found = []
     for text in ("x = 1", "x = 2"):
-        (tmp_path / "field/ssh.py").write_text(text)
+        (tmp_path / "extensions/deployment/ssh.py").write_text(text)
         found.append([digest(*packages) for packages in choices])
     assert [before != after for before, after in zip(*found, strict=True)] == [False, True, True, False]

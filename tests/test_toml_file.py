@@ -4,7 +4,7 @@ import pytest
 
 from roamcast import toml_file, topologies
 from roamcast.errors import RoamcastError
-from roamcast.field.fleet import config as fleet
+from roamcast.extensions.deployment.fleet import config as fleet
 from roamcast.node.host import settings
 from roamcast.node.host.keys import keyfile
 from roamcast.topologies.scenario import study

@@ -1,13 +1,12 @@
 """`roamcast node`: run the node of a real host in the foreground."""
 
 import argparse
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
+from roamcast import installed
 from roamcast.cli.arguments import numbers
-from roamcast.cli.console import warn
 from roamcast.cli.errors import UserError
 from roamcast.util.operating_system import require_linux
 
@@ -144,8 +143,6 @@ def _overrides(args: Arguments) -> dict[str, Any]:
 
 
 def _print_unit(args: Arguments) -> None:
-    from roamcast.node.host import settings, systemd
-
     for name in _given_flags(args):
         raise UserError(
             f"--{name.replace('_', '-')}: found together with --unit, whose node reads only its file; leave it out"
@@ -154,21 +151,4 @@ def _print_unit(args: Arguments) -> None:
         raise UserError(
             "--unit: a unit needs the node's file; give it, as in roamcast node --config /etc/roamcast/node.toml --unit"
         )
-    installed = Path(sys.executable).parent / "roamcast"
-    command = installed if installed.is_file() else Path(__file__).resolve().parents[2] / "roamcast"
-    config = args.config.resolve()
-    file = settings.read(args.config)
-    print(systemd.unit(command, config, systemd.writable_folders(file)), end="", flush=True)
-    program = [command, Path(sys.executable), Path(__file__)]
-    _warn_if_closed(program, "install Roamcast in /opt (docs/how-to/deploy/real-radios.md), and print the unit again")
-    _warn_if_closed([config, *systemd.node_files(file)], "keep the node's files in /etc/roamcast or /var/lib/roamcast")
-
-
-def _warn_if_closed(paths: list[Path], remedy: str) -> None:
-    """Name the first path that the unit's user cannot reach."""
-    from roamcast.node.host import systemd
-
-    for path in paths:
-        if folder := systemd.closed_folder(path):
-            warn(f"the service will fail, because the user {systemd.USER} may not enter {folder} for {path}; {remedy}")
-            return
+    installed.require("deployment.unit", "--unit").print_unit(args.config)

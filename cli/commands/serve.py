@@ -6,19 +6,16 @@ import shutil
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
+from roamcast import installed
 from roamcast.cli import signals
 from roamcast.cli.arguments import integer
 from roamcast.cli.bootstrap import extras
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
-
-if TYPE_CHECKING:
-    from roamcast.analysis.live.snapshot import LiveMap
 
 HELP = "show runs, a study, a live map or the tutorial notebook in a local browser"
 PORT = 8470
@@ -64,8 +61,10 @@ def run(args: Arguments) -> int:
 
     args.folder = args.folder or _default_folder()
     with ExitStack() as resources:
-        is_fleet = args.folder.suffix == ".toml" and not args.folder.is_dir()
-        content = resources.enter_context(_watch_fleet(args.folder)) if is_fleet else args.folder
+        content = args.folder
+        if args.folder.suffix == ".toml" and not args.folder.is_dir():
+            live_map = installed.require("deployment.fleet.live_map", f"{args.folder}: the map of a fleet")
+            content = resources.enter_context(live_map.watch(args.folder))
         httpd = resources.enter_context(ReportServer(content, args.port, render_report))
         try:
             shown = describe_content(args.folder) if isinstance(httpd.content, Path) else "live map of"
@@ -103,29 +102,3 @@ def _open_notebook(options: list[str]) -> NoReturn:
         info(f"copied the tutorial to {COPY}")
     # Containers and Mininet's virtual machines often have only root.
     os.execv(sys.executable, [sys.executable, "-P", "-m", "jupyterlab", "--allow-root", str(COPY), *options])
-
-
-@contextmanager
-def _watch_fleet(path: Path) -> Iterator[LiveMap]:
-    """Yield the live map of a fleet, while its devices are polled over SSH and the mesh."""
-    from roamcast.analysis.live.fleet import DeviceReport, FleetView
-    from roamcast.analysis.live.snapshot import LiveMap
-    from roamcast.field.fleet import config
-    from roamcast.field.fleet.status import Monitor, is_stale
-
-    fleet = config.load(path)
-    monitor = Monitor(fleet)
-    if not fleet.devices:
-        raise UserError("\n".join(fleet.conflicts))
-    for conflict in fleet.conflicts:
-        print(f"roamcast: {conflict}", file=sys.stderr)
-
-    def poll() -> list[DeviceReport]:
-        return [
-            DeviceReport(s.device.id, s.device.host, s.node, s.error, s.time, s.age, is_stale(fleet, s))
-            for s in monitor.latest()
-        ]
-
-    view = FleetView(poll, fleet.scenario.movement() if fleet.desk else None)
-    with monitor:
-        yield LiveMap(fleet.name, view.snapshot, treeless=fleet.scenario.node.tree == "none")

@@ -25,7 +25,7 @@ from roamcast.cli.console import info
 MODULE_LIST = "cli/compiler/modules.toml"
 SETUP_SCRIPT = "cli/compiler/mypyc_setup.py"
 MYPY_PLUGIN = "cli/compiler/float_sums.py"
-NODE_USERS = ("cli", "emulation", "experiments", "extensions", "field", "node")  # may extend a compiled class
+NODE_USERS = ("cli", "emulation", "experiments", "extensions", "node")  # may extend a compiled class
 
 
 class BuildError(Exception):

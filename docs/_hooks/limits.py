@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from roamcast import api, toml_file
-from roamcast.field import logs
+from roamcast.extensions.deployment import logs
 from roamcast.mobility import contacts
 from roamcast.mobility.io import jsonfile, samples, textfile, xmlfile
 from roamcast.mobility.io.contacts import common

@@ -26,11 +26,11 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import rundir, runner, worlds
 from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.base import WorldError
+from roamcast.emulation.worlds.real_devices import with_devices
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.world import Sim
 from roamcast.experiments.studies import inputs
 from roamcast.experiments.studies.engine import INPUT_ROOT, Params, Result
-from roamcast.field.hardware_in_the_loop import with_devices
 from roamcast.node.schema.plugins import PluginCrash, PluginError
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.file_names import FileNames

@@ -1,6 +1,6 @@
 """Desk replay: a node that is in range of all others drops the datagrams that a mobility trace would not let it hear.
 
-The contact schedule is computed beforehand (field/desk.py), so a device needs no trace reader.
+The contact schedule is computed beforehand (extensions/deployment/desk.py), so a device needs no trace reader.
 """
 
 import json

@@ -23,7 +23,7 @@ from roamcast.errors import RoamcastError
 type PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_ROUTING_PLUGINS", "PARTS")
 _loading: set[PluginKind] = set()
-_OWN_PACKAGES = "roamcast node mobility topologies emulation extensions field experiments analysis cli".split()
+_OWN_PACKAGES = "roamcast node mobility topologies emulation extensions experiments analysis cli".split()
 _IMPORT_CYCLE = (
     "imports a module that itself loads the plugins, such as the broker; see docs/how-to/simulate/plugins.md"
 )

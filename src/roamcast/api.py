@@ -182,7 +182,7 @@ def record(
     if resolved.run.world != "sim":
         require_linux(f"world {resolved.run.world}")
         from roamcast.emulation.guest.world import choose
-        from roamcast.field.hardware_in_the_loop import with_devices
+        from roamcast.emulation.worlds.real_devices import with_devices
 
         world = with_devices(choose(resolved.run.world, virtual_time), resolved)
     return runner.run(resolved, None if out is None else Path(out).expanduser(), progress, notify, world)

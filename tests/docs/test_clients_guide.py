@@ -8,8 +8,8 @@ import pytest
 import tomli_w
 
 from roamcast import Client
-from roamcast.field.fleet import bundle, config
-from roamcast.field.fleet.device import agent
+from roamcast.extensions.deployment.fleet import bundle, config
+from roamcast.extensions.deployment.fleet.device import agent
 from tests.node.support.host.field_hosts import PATIENCE, Host, as_root, bridged, environment, inside, ip, until
 from tests.support import pages
 from tests.support.command import here

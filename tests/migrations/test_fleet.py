@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from roamcast.field.fleet import bundle, config, download, operations
-from roamcast.field.fleet.management.store import CommandStore
-from roamcast.field.fleet.session import Session
+from roamcast.extensions.deployment.fleet import bundle, config, download, operations
+from roamcast.extensions.deployment.fleet.management.store import CommandStore
+from roamcast.extensions.deployment.fleet.session import Session
 from roamcast.migrations.fleet import FORMAT
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.node.core.link.auth import signing

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = ("analysis", "cli", "emulation", "experiments", "extensions", "field", "mobility", "node", "topologies")
+PACKAGES = ("analysis", "cli", "emulation", "experiments", "extensions", "mobility", "node", "topologies")
 
 
 def tracked_files() -> list[Path]:

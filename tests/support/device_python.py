@@ -16,8 +16,8 @@ from tests.support.checkout import ROOT, copy_checkout, relative
 
 TESTS = (
     "tests/node",
-    "tests/field/fleet/device",
-    "tests/field/fleet/management",
+    "tests/extensions/deployment/fleet/device",
+    "tests/extensions/deployment/fleet/management",
     *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output radio status sub".split()),
 )
 TEST_PACKAGES = "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy".split()
@@ -37,7 +37,7 @@ def install(version: str, folder: Path) -> Path:
     import uv
 
     from roamcast.cli.bootstrap import pip
-    from roamcast.field.fleet import device_package
+    from roamcast.extensions.deployment.fleet import device_package
 
     subprocess.run([find(version), "-I", "-m", "venv", "--without-pip", folder / "venv"], check=True)
     command = pip.command(Path(sys.executable), folder)
@@ -52,7 +52,7 @@ def install(version: str, folder: Path) -> Path:
 
 def make_tree(folder: Path) -> None:
     """Copy the checkout. The node's tests use the simulator, so the files outside the device package are backported."""
-    from roamcast.field.fleet import device_package
+    from roamcast.extensions.deployment.fleet import device_package
 
     copy_checkout(folder, "tests", "docs")
     on_devices = {relative(path.resolve()) for path in device_package.sources().values()}

@@ -10,9 +10,9 @@ from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
 from roamcast.emulation.workload.plan import all_events
-from roamcast.field import desk
-from roamcast.field.clocks import alignment
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment import desk
+from roamcast.extensions.deployment.clocks import alignment
+from roamcast.extensions.deployment.collect import collect
 from roamcast.node.client import Client
 from tests.node.support.host.field_hosts import Host, as_root, bridged, environment
 from tests.support.inputs import walks

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.field.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
+from roamcast.extensions.deployment.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.logs import rotated_files

@@ -22,12 +22,12 @@ TESTS = (
     "tests/analysis/comparison/test_confidence.py",  # SciPy's statistics
     "tests/cli/commands/test_completion.py",  # shtab
     "tests/emulation/capture/test_dissect.py",  # Scapy
-    "tests/field/fleet/test_wheelhouse.py::test_the_wheels_follow_the_python_of_the_device",  # packaging
+    "tests/extensions/deployment/fleet/test_wheelhouse.py::test_the_wheels_follow_the_python_of_the_device",  # packaging
     "tests/mobility/obstacles",  # Shapely
     "tests/mobility/test_geo.py",  # pyproj
     "tests/node/host/keys",  # cryptography
     "tests/node/host/test_refusals.py",  # trio
-    "tests/node/client/mqtt/test_mosquitto.py::test_pictures_above_the_limit_of_the_node_or_the_far_broker_become_notices",
+    "tests/extensions/deployment/mqtt/test_mosquitto.py::test_pictures_above_the_limit_of_the_node_or_the_far_broker_become_notices",
 )
 STUDY = f"""
 base = "{ROOT}/topologies/chain-5.toml"

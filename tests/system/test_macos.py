@@ -71,8 +71,8 @@ def test_every_module_of_the_laptop_can_be_imported():
     patterns = (
         "analysis/**/[a-z]*.py",
         "cli/commands/**/[a-z]*.py",
-        "field/**/[a-z]*.py",
-        "field/fleet/[a-z]*.py",
+        "extensions/deployment/**/[a-z]*.py",
+        "extensions/deployment/fleet/[a-z]*.py",
     )
     paths = [path.relative_to(ROOT) for pattern in patterns for path in ROOT.glob(pattern)]
     program = "\n".join(f"import roamcast.{'.'.join(path.with_suffix('').parts)}" for path in paths)

@@ -18,7 +18,7 @@ from scipy.sparse.csgraph import connected_components
 from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation.worlds.mininet import installation
-from tests.field.hardware_in_the_loop import on_stock_kernel
+from tests.extensions.deployment.hardware_in_the_loop import on_stock_kernel
 from tests.support import access_points, pages, roaming_device, runs
 from tests.support.command import here
 from tests.support.guest import require_mininet

@@ -3,11 +3,12 @@
 import hashlib
 from functools import cache
 
-from roamcast import compiled
+from roamcast import compiled, installed
 
-# The code of these packages determines a run's results.
-RESULT_PACKAGES = ("node", "mobility", "topologies", "emulation", "experiments", "analysis", "extensions")
-DEVICE_PACKAGES = (*RESULT_PACKAGES, "field")  # those of a run with real devices
+_CORE = ("node", "mobility", "topologies", "emulation", "experiments", "analysis")
+# The code of these packages determines a run's results. An extension counts if it adds settings to the node.
+RESULT_PACKAGES = (*_CORE, *(f"extensions/{path.parent.name}" for path in installed.files("config.toml")))
+DEVICE_PACKAGES = (*_CORE, "extensions")  # those of a run with real devices
 
 
 @cache

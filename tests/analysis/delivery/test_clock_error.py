@@ -11,7 +11,7 @@ from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.html import render
 from roamcast.analysis.report.text import Summary
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.collect import collect
 from roamcast.node.config import NodeConfig
 from tests.analysis.support import field_runs
 from tests.analysis.support.rundirs import Log

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.collect import collect
 from tests.support.inputs import walks
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]

@@ -10,7 +10,7 @@ import pytest
 from roamcast.analysis.io import records, run
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
-from roamcast.field import logs
+from roamcast.extensions.deployment import logs
 from roamcast.node import schema
 from roamcast.node.core.overlay.optimize.consensus import MAX_ESTIMATE
 from roamcast.node.schema.record_values import HOST_FIELDS

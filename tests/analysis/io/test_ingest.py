@@ -1,4 +1,4 @@
-"""Record files give the same tables and summary wherever they are split. For duplicates, see field/test_logs.py."""
+"""Record files give the same tables and summary wherever they are split."""
 
 import json
 import random

@@ -7,7 +7,7 @@ import pyarrow as pa
 import pytest
 
 from roamcast.analysis.io import records
-from roamcast.field import logs
+from roamcast.extensions.deployment import logs
 from roamcast.node import schema
 from roamcast.node.schema import parse_record_type
 

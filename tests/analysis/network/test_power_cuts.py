@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.definitions.registry import SAFETY
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.collect import collect
 from roamcast.node.schema.record_values import RECORD_SYNC_INTERVAL
 from tests.support.inputs import field_logs, walks
 

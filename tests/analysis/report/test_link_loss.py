@@ -9,7 +9,7 @@ from roamcast import mobility, topologies
 from roamcast.analysis.io import run as run_directory
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.link_loss import link_loss
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.collect import collect
 from roamcast.mobility.io.trace import MOVEMENTS
 from tests.support.inputs import walks
 

@@ -41,8 +41,8 @@ BRIDGE_TESTS = (
 # mypyc refuses an undeclared subclass only when it is instantiated.
 INSTANTIATE_SUBCLASSES = """
 import gc, importlib, pkgutil, typing
-from roamcast import compiled, emulation, experiments, field, node
-for package in emulation, experiments, field, node:
+from roamcast import compiled, emulation, experiments, extensions, node
+for package in emulation, experiments, extensions, node:
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
         if "mininet" not in module.name:
             importlib.import_module(module.name)

@@ -25,7 +25,7 @@ def test_a_build_depends_on_its_modules_and_their_imports():
 def test_a_build_does_not_depend_on_unrelated_modules():
     unrelated = {
         "extensions/rivals/protocols/aodv.py",
-        "node/client/mqtt/bridge.py",
+        "extensions/deployment/mqtt/bridge.py",
         "mobility/io/ns2/reader.py",
         "emulation/runner.py",
     }

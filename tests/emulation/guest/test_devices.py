@@ -1,4 +1,4 @@
-"""The two ends of the messages to real devices. Whole runs are in tests/field/hardware_in_the_loop."""
+"""The two ends of the messages to real devices. Whole runs are in tests/extensions/deployment/hardware_in_the_loop."""
 
 import threading
 import time

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.emulation.guest import GuestError, init, machine, uml
-from tests.field.fleet.laptop_time import LaptopTime
+from tests.extensions.deployment.fleet.laptop_time import LaptopTime
 
 
 class Kernel:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from roamcast.emulation.realtime import clock, processes
 from roamcast.emulation.realtime.ipc import Channel
-from tests.field.fleet.laptop_time import LaptopTime
+from tests.extensions.deployment.fleet.laptop_time import LaptopTime
 
 FIRST_PID = 1 << 23  # Linux gives no process an id this high.
 

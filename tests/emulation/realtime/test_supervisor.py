@@ -12,7 +12,7 @@ import pytest
 from roamcast.emulation.realtime import fidelity, supervisor
 from roamcast.emulation.realtime.processes import Failed, Hosts
 from tests.emulation.realtime.scripted import FIRST_PID, Children
-from tests.field.fleet.laptop_time import UNIX_OFFSET
+from tests.extensions.deployment.fleet.laptop_time import UNIX_OFFSET
 from tests.support.plans import chain_plan
 
 MEDIUM = FIRST_PID

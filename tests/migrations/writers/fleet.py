@@ -14,9 +14,9 @@ from pathlib import Path
 import cbor2
 
 from roamcast import Client
-from roamcast.field.fleet import bundle, config, operations
-from roamcast.field.fleet.device import agent, player
-from roamcast.field.fleet.management import command, store
+from roamcast.extensions.deployment.fleet import bundle, config, operations
+from roamcast.extensions.deployment.fleet.device import agent, player
+from roamcast.extensions.deployment.fleet.management import command, store
 from roamcast.migrations.fleet import FORMAT
 from roamcast.node.core.link.auth import signing
 from tests.migrations.databases import shape

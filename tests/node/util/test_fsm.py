@@ -13,7 +13,7 @@ def tables() -> dict[str, dict[State, set[State]]]:
     """Return the transition tables by module name."""
     found = {}
     for module in pkgutil.walk_packages(node.__path__, "roamcast.node."):
-        if module.name.startswith("roamcast.node.client.mqtt."):  # needs an optional extra, and has no table
+        if module.name.startswith("roamcast.extensions.deployment.mqtt."):  # needs an optional extra, and has no table
             continue
         table = getattr(importlib.import_module(module.name), "TRANSITIONS", None)
         if isinstance(table, dict) and all(isinstance(state, State) for state in table):

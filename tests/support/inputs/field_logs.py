@@ -4,8 +4,8 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from roamcast.field import logs
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment import logs
+from roamcast.extensions.deployment.collect import collect
 from roamcast.node import schema
 from roamcast.node.schema import checksum
 

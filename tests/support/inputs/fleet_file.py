@@ -1,6 +1,6 @@
 """Fleet files: that of the field tutorial, with an optional edit, and a small one."""
 
-from roamcast.field.fleet import config
+from roamcast.extensions.deployment.fleet import config
 from tests.support import pages
 from tests.support.machines import testbed
 

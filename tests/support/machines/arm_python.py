@@ -16,8 +16,8 @@ from importlib import metadata
 from pathlib import Path
 
 from roamcast.cli.bootstrap import pip
-from roamcast.cli.commands.fleet import DEBIAN_ARCHITECTURES
-from roamcast.field.fleet import device_package, wheelhouse
+from roamcast.extensions.deployment.commands.fleet import DEBIAN_ARCHITECTURES
+from roamcast.extensions.deployment.fleet import device_package, wheelhouse
 from tests.support import device_python
 from tests.support.machines import debian_root
 from tests.support.machines.mounts import ROOT

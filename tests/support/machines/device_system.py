@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from roamcast.field.fleet import device_package
+from roamcast.extensions.deployment.fleet import device_package
 from roamcast.node.host import xdg_directory
 from tests.support.machines import debian_root
 

@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.emulation.capture import pcap, radiotap
 from roamcast.emulation.worlds.mininet import monitors
-from tests.field.fleet.laptop_time import LaptopTime
+from tests.extensions.deployment.fleet.laptop_time import LaptopTime
 from tests.support.plans import chain_plan
 
 RECEIVED = radiotap.header(6_000_000, 2412, -60) + b"\x08" + bytes(23)

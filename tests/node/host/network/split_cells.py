@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from roamcast.node.host.network.wifi_watchdog import RESET_AFTER
+from roamcast.extensions.deployment.radio.wifi_watchdog import RESET_AFTER
 from tests.emulation.worlds.hwsim.field import fork, make_radios
 from tests.support.machines.testbed import run
 

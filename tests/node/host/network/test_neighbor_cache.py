@@ -8,7 +8,7 @@ import pytest
 from scapy.layers.l2 import ARP, Ether
 
 from roamcast.emulation.linux import netlink
-from roamcast.node.host.network import wifi_setup
+from roamcast.extensions.deployment.radio import wifi_steps
 from tests.node.support.host.field_hosts import as_root
 from tests.node.support.host.radio_namespace import RADIO, in_namespace, radio_up, run_steps
 
@@ -31,7 +31,7 @@ def _changes_by_radio_up_and_down() -> tuple[dict[str, str], dict[str, str]]:
     before = _settings()
     radio_up("ip")
     while_up = _changes(before)
-    run_steps(wifi_setup.down(RADIO), "ip")
+    run_steps(wifi_steps.down(RADIO), "ip")
     return while_up, _changes(before)
 
 

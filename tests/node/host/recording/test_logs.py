@@ -11,7 +11,7 @@ import pytest
 import trio
 import trio.testing
 
-from roamcast.field.logs import scan
+from roamcast.extensions.deployment.logs import scan
 from roamcast.node.host.recording import log_compaction, logs
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import replay

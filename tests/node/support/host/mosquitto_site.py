@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from paho.mqtt import client as paho
 
-from roamcast.node.client.mqtt.session import SESSION_COPY
+from roamcast.extensions.deployment.mqtt.session import SESSION_COPY
 from tests.node.support.host.field_hosts import own_port
 from tests.support.command import ENVIRONMENT
 

@@ -10,13 +10,13 @@ from unittest.mock import patch
 
 import trio
 
+from roamcast.extensions.deployment.mqtt import bridge, outbox, statistics
+from roamcast.extensions.deployment.mqtt.connection import BrokerAddress, matches
+from roamcast.extensions.deployment.mqtt.message import Message
+from roamcast.extensions.deployment.mqtt.presence import STATES
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.errors import ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox
-from roamcast.node.client.mqtt import bridge, outbox, statistics
-from roamcast.node.client.mqtt.connection import BrokerAddress, matches
-from roamcast.node.client.mqtt.message import Message
-from roamcast.node.client.mqtt.presence import STATES
 from roamcast.node.client.received import Received
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
 from roamcast.node.filters.nested import flatten, unflatten

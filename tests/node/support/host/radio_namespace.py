@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from roamcast.emulation.linux import kernel
+from roamcast.extensions.deployment.radio import wifi_steps
 from roamcast.node.host.network import wifi_setup
 from tests.node.security.real_chain import FORK
 from tests.node.support.host.field_hosts import PATIENCE, ip
@@ -30,10 +31,10 @@ def _create_network() -> None:
 
 def radio_up(*programs: str) -> None:
     """Run the steps of `radio up` that use these programs."""
-    run_steps(wifi_setup.up(RADIO, wifi_setup.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412), *programs)
+    run_steps(wifi_steps.up(RADIO, wifi_setup.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412), *programs)
 
 
-def run_steps(steps: list[wifi_setup.Step], *programs: str) -> None:
+def run_steps(steps: list[wifi_steps.Step], *programs: str) -> None:
     for step in steps:
         if step.command[0] in programs:
             subprocess.run(step.command, check=not step.optional, capture_output=True)

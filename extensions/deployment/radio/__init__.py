@@ -1,0 +1,1 @@
+"""Puts a radio into its network, and keeps it there."""
