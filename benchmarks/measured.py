@@ -4,7 +4,7 @@ import csv
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from roamcast.experiments.reproduction.measured import END, begin, block, stamp, table, with_provenance, write
+from roamcast.extensions.papers.experiments.measured import END, begin, block, stamp, table, with_provenance, write
 
 __all__ = ["END", "ROOT", "begin", "block", "stamp", "table", "with_provenance", "write", "write_csv"]
 

@@ -11,7 +11,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.faults import Injection, SavedTable, save_table
+from roamcast.node.layers.faults import Injection, SavedTable, save_table
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.inputs.churn import is_down
 from roamcast.topologies.scenario.schema.faults import Corruption, HostFault, damaging

@@ -34,7 +34,7 @@ IO_MODULES = {
 }
 RECONCILER_VARIANTS = (
     "node/reconcile/*.py",
-    "experiments/reproduction/**/*.py",
+    "extensions/papers/experiments/**/*.py",
     "tests/node/reconcile/*.py",
     "tests/node/support/reconcile/faulty_reconcilers.py",
 )
@@ -242,8 +242,8 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     )
     examples = [*modules("docs/examples/prophet"), *modules("extensions/rivals/protocols")]
     for path in [
-        ROOT / "node/strategies/mesh/structureless.py",
-        ROOT / "node/strategies/mesh/semi_probabilistic.py",
+        ROOT / "extensions/papers/routing/structureless.py",
+        ROOT / "extensions/papers/routing/semi_probabilistic.py",
         *examples,
     ]:
         used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}

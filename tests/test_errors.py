@@ -22,7 +22,7 @@ COMMAND_ONLY = (
     "emulation/capture/sniffer.py",
     "extensions/deployment/collect.py",
     "extensions/deployment/fleet/",
-    "experiments/reproduction/",
+    "extensions/papers/experiments/",
     "node/host/checks.py",
     "node/host/daemon.py",
     "node/host/recording/journal_replay.py",

@@ -64,7 +64,7 @@ def test_half_of_a_sample_are_deleted_assignments_while_there_are_enough(tmp_pat
     assert sum("pass" in source for source in sources) == deleted
 
 
-@pytest.mark.parametrize("folder", ["node/core/overlay/maodv", "node/reconcile", "node/core/roaming", "node/client"])
+@pytest.mark.parametrize("folder", ["node/tree", "node/reconcile", "node/core/roaming", "node/client"])
 def test_the_main_mechanisms_are_sampled_by_default_and_get_all_tests_of_their_folders(monkeypatch, folder):
     monkeypatch.chdir(ROOT)
     tests = set(Path("tests", folder).glob("test_*.py"))

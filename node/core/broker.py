@@ -16,7 +16,7 @@ from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import Digest, TreeListener, TreeStatus
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.delivery import EventDelivery
-from roamcast.node.core.faults import Injection, Injector
+from roamcast.node.layers.faults import Injection, Injector
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
@@ -29,10 +29,10 @@ from roamcast.node.core.link.unicast.one_hop import OneHopTransport
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.node import Node
-from roamcast.node.core.overlay.exchange.spare_search import SpareSearch
-from roamcast.node.core.overlay.maodv.tree import Maodv
-from roamcast.node.core.overlay.optimize.optimizer import Optimizer
-from roamcast.node.core.overlay.optimize.radio_costs import RadioCosts
+from roamcast.extensions.papers.exchange.spare_search import SpareSearch
+from roamcast.node.tree.tree import Maodv
+from roamcast.extensions.papers.optimize.optimizer import Optimizer
+from roamcast.extensions.papers.optimize.radio_costs import RadioCosts
 from roamcast.node.core.overlay.tree import Tree, TreeClass
 from roamcast.node.core.parts.drop_policy import choose_entry
 from roamcast.node.core.parts.host import PartHost

@@ -25,18 +25,20 @@ from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.one_hop import OneHopTransport
-from roamcast.node.core.overlay import ExchangeableTree, exchange, optimize
-from roamcast.node.core.overlay.exchange.coordinator import Exchange
-from roamcast.node.core.overlay.exchange.interceptor import Interceptor
-from roamcast.node.core.overlay.optimize.optimizer import Optimizer
+from roamcast.node.core.overlay import ExchangeableTree
+from roamcast.extensions.papers import exchange
+from roamcast.extensions.papers import optimize
+from roamcast.extensions.papers.exchange.coordinator import Exchange
+from roamcast.node.core.routing.interceptor import Interceptor
+from roamcast.extensions.papers.optimize.optimizer import Optimizer
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices, Part
 from roamcast.node.core.routing import recovery
-from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.constructor import create_strategy
 from roamcast.node.core.routing.duplicates import SeenEvents
-from roamcast.node.core.routing.location import LocationForwarding
+from roamcast.extensions.papers.routing.location import LocationForwarding
 from roamcast.node.core.routing.reconciler import NEW_ENDS, LinksOnly, Reconciler, Routing
 from roamcast.node.core.routing.reconciler import Context as ReconcilerContext
 from roamcast.node.core.routing.recovery import Recovery

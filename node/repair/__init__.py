@@ -6,9 +6,9 @@ etx    our variant, the default, which chooses by link quality
 They use only the names below, so a copy of either runs as a plug-in.
 """
 
-from roamcast.node.core.overlay.maodv.discovery import RouteRequest
-from roamcast.node.core.overlay.maodv.repair import NeighborStatus, Repair
-from roamcast.node.core.overlay.maodv.search import Candidate, Search
+from roamcast.node.tree.discovery import RouteRequest
+from roamcast.node.tree.repair import NeighborStatus, Repair
+from roamcast.node.tree.search import Candidate, Search
 from roamcast.node.util.containers import BoundedDict
 
 __all__ = ["BoundedDict", "Candidate", "NeighborStatus", "Repair", "RouteRequest", "Search"]

@@ -4,12 +4,12 @@ from dataclasses import replace
 from functools import partial
 from operator import itemgetter
 
-from roamcast.experiments.reproduction import simulators
-from roamcast.experiments.reproduction.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
-from roamcast.experiments.reproduction.papers import dynamic_topology
-from roamcast.experiments.reproduction.points import mean
-from roamcast.experiments.reproduction.runs import Runs
-from roamcast.experiments.reproduction.verdicts import Condition, about, above, below
+from roamcast.extensions.papers.experiments import simulators
+from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
+from roamcast.extensions.papers.experiments.papers import dynamic_topology
+from roamcast.extensions.papers.experiments.points import mean
+from roamcast.extensions.papers.experiments.runs import Runs
+from roamcast.extensions.papers.experiments.verdicts import Condition, about, above, below
 from roamcast.experiments.studies import engine
 
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5, "seeds": 2}

@@ -47,8 +47,8 @@ def test_files_in_a_sweep_folder_are_not_imported(tmp_path):
     poisoned(folder, marker := tmp_path / "ran")
     code = (
         "from pathlib import Path; from roamcast.experiments.studies import engine\n"
-        "from roamcast.experiments.reproduction import result_files\n"
-        "from roamcast.experiments.reproduction import simulators\n"
+        "from roamcast.extensions.papers.experiments import result_files\n"
+        "from roamcast.extensions.papers.experiments import simulators\n"
         "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
         "lambda given, result: result_files.write(Path('a.json'), result))"
     )

@@ -232,7 +232,7 @@ COLORS = 3
 
 
 class Coloring(NamedTuple):
-    """The three trees of node/core/overlay/colored/tree.py at one broker."""
+    """The three trees of extensions/papers/colored_tree/tree.py at one broker."""
 
     turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees are reset
     color: int  # of the new tree

@@ -30,7 +30,7 @@ class Context:
 
 
 class Plan(NamedTuple):
-    """A planned exchange (node/core/overlay/exchange/), as seen by one broker of its cycle.
+    """A planned exchange (extensions/papers/exchange/), as seen by one broker of its cycle.
 
     The old link splits the cycle into two sides. On each, *inward* leads to the old link and *outward* to the new one.
     """

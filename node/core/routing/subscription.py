@@ -205,7 +205,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         """Return whether the link has assumed entries that its peer does not know yet."""
         return link in self.overrides.assumed
 
-    # ---- the steps of a planned exchange (node/core/overlay/exchange/participant.py)
+    # ---- the steps of a planned exchange (extensions/papers/exchange/participant.py)
     def add_planned_link(self, link: LinkId) -> None:
         """Like `add_link`, but without backfill, because the peer has missed nothing."""
         self._open(link, None)

@@ -32,7 +32,7 @@ from typing import Protocol, TextIO
 from roamcast.node import __version__, wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.faults import Injection
+from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys, as_json
 from roamcast.node.core.link.endpoint import Decode

@@ -14,7 +14,7 @@ from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.faults import Injection
+from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import from_json
 from roamcast.node.core.routing.local_clients import RequestError

@@ -14,7 +14,7 @@ from roamcast.node.core.link.reliable.channels import ChannelManager
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.environment import Runtime
 from roamcast.node.layers.durable.participant import DurableParticipant
-from roamcast.node.layers.planned_stop.drain_links import LinkDrain
+from roamcast.extensions.papers.exchange.drain_links import LinkDrain
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
 
 DEADLINE = 5.0  # Seconds after which the broker stops in any case: half of its systemd unit's timeout.

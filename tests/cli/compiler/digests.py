@@ -91,7 +91,7 @@ def digest(name: str, overrides: dict, folder: Path) -> str:
 
 def paper_result(parameters: dict) -> str:
     """Return the result of one run in a paper's simulator, without its CPU time."""
-    from roamcast.experiments.reproduction import simulators
+    from roamcast.extensions.papers.experiments import simulators
 
     return json.dumps(simulators.backend_for(parameters).run(parameters) | {"cpu": None}, sort_keys=True)
 

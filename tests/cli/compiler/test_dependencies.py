@@ -12,7 +12,7 @@ def names(paths):
 
 def test_a_build_depends_on_its_modules_and_their_imports():
     imported = {
-        "experiments/reproduction/thesis/underlay.py",
+        "extensions/papers/experiments/thesis/underlay.py",
         "node/strategies/mesh/mpl/header.py",
         "node/wire/__init__.py",
         "node/schema/config.py",

@@ -77,8 +77,8 @@ def test_sweep_processes_exit_when_their_caller_ends(tmp_path):
     """No orphan remains, however the caller ends."""
     program = (
         "from roamcast.experiments.studies import engine, store\n"
-        "from roamcast.experiments.reproduction import result_files\n"
-        "from roamcast.experiments.reproduction import simulators\n"
+        "from roamcast.extensions.papers.experiments import result_files\n"
+        "from roamcast.extensions.papers.experiments import simulators\n"
         "SMALL = {'dispatchers': 12, 'available': 12, 'patterns': 2, 'subscribers': 0.5}\n"
         "runs = [SMALL | {'rate': 3, 'publish': 40.0, 'seed': seed} for seed in range(1, 200)]\n"
         "from pathlib import Path\n"

@@ -6,7 +6,7 @@ from unittest.mock import Mock, call
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.faults import Injection
+from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.congestion import LOAD_INTERVAL

@@ -3,8 +3,8 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.maodv import discovery
-from roamcast.node.core.overlay.maodv.state import TreeState
+from roamcast.node.tree import discovery
+from roamcast.node.tree.state import TreeState
 from roamcast.node.repair import Candidate, maodv
 from roamcast.node.repair.etx import BUSY_BACKOFF, EtxRepair
 from roamcast.node.types import Peer

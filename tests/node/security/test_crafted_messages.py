@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.core.overlay.exchange.participant import Phase
+from roamcast.extensions.papers.exchange.participant import Phase
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import parse
 from roamcast.node.types import LinkId

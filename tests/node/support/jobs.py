@@ -1,6 +1,6 @@
 """Runs the node's incremental jobs (node/util/workqueue.py) to completion."""
 
-from roamcast.node.filters.zones import measure_overlap
+from roamcast.extensions.papers.optimize.zones import measure_overlap
 
 
 def finished(job):

@@ -11,7 +11,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
-from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.overrides import ALL_FILTERS
 from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.types import LinkId

@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
-from roamcast.node.core.routing.event import EventForwarding
-from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
+from roamcast.extensions.papers.routing.event import EventForwarding
+from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.reconciler import LinksOnly
 from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import parse

@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node.core.routing.location import LocationForwarding
+from roamcast.extensions.papers.routing.location import LocationForwarding
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes, restrict
 from roamcast.node.filters.location.geometry import Position

@@ -9,7 +9,7 @@ import pytest
 from roamcast.cli.commands import journal as command
 from roamcast.cli.errors import UserError
 from roamcast.node.broker.broker import Broker
-from roamcast.node.core.faults import Injection
+from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import FilterError

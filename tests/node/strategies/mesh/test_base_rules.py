@@ -9,7 +9,7 @@ from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import Filter, parse
 from roamcast.node.strategies.mesh import forwarding
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.node.strategies.mesh.structureless import Header
+from roamcast.extensions.papers.routing.structureless import Header
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.lossy_air import event
 from tests.node.support.strategies.mesh_node import MeshNode

@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node.core.overlay.optimize.associativity import MAX_TRIES
+from roamcast.extensions.papers.optimize.associativity import MAX_TRIES
 from roamcast.node.filters import parse
 from roamcast.node.types import LinkId
 from tests.node.support.overlay.optimize_world import Problem, World, paths_from

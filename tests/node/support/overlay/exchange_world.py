@@ -8,7 +8,7 @@ import random
 from collections import Counter, deque
 from functools import cached_property, partial
 
-from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
+from roamcast.extensions.papers.experiments.overlay.scripted_tree import Script, Scripted
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.layer import Layers
 from roamcast.node.core.routing.local_clients import LocalClients

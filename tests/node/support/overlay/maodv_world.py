@@ -17,8 +17,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.overlay import Context
-from roamcast.node.core.overlay.maodv.state import SEEKING
-from roamcast.node.core.overlay.maodv.tree import Maodv
+from roamcast.node.tree.state import SEEKING
+from roamcast.node.tree.tree import Maodv
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.types import Peer

@@ -11,7 +11,7 @@ from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
 from roamcast.node.config import NodeConfig, implementations
-from roamcast.node.core.overlay.optimize import Context
+from roamcast.extensions.papers.optimize import Context
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter

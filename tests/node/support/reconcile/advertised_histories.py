@@ -5,7 +5,7 @@ from functools import reduce
 
 import pytest
 
-from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import overlaps, parse
 from tests.node.support.reconcile import histories

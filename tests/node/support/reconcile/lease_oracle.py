@@ -12,8 +12,8 @@ from collections import Counter, deque
 from functools import cache, partial
 from itertools import count
 
-from roamcast.experiments.reproduction.overlay.endpoint import NoSourceRouting, OverlayEndpoint
-from roamcast.experiments.reproduction.overlay.scripted_tree import StaticTree
+from roamcast.extensions.papers.experiments.overlay.endpoint import NoSourceRouting, OverlayEndpoint
+from roamcast.extensions.papers.experiments.overlay.scripted_tree import StaticTree
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.announcements.simple import OwnerAdapter, Subscription

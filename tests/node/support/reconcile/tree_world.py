@@ -8,10 +8,10 @@ order, or get lost. The history also decides when timers expire, so messages and
 from collections import deque
 from functools import cached_property, partial
 
-from roamcast.experiments.reproduction.overlay.scripted_tree import Script, Scripted
+from roamcast.extensions.papers.experiments.overlay.scripted_tree import Script, Scripted
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core.base.layer import Layers
-from roamcast.node.core.routing.hierarchical import HierarchicalForwarding
+from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing_core import RoutingCore

@@ -8,7 +8,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.base import capacity
-from roamcast.node.core.routing.advertisements import AdvertisedForwarding
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.table import digest_of

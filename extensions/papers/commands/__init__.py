@@ -1,0 +1,1 @@
+"""The subcommands of this extension; see cli/main.py."""
