@@ -3,9 +3,9 @@
 import sys
 from pathlib import Path
 
+from roamcast.experiments.studies import engine, store
 from roamcast.extensions.papers.experiments import result_files, simulators
 from roamcast.extensions.papers.experiments.runner import pending_runs
-from roamcast.experiments.studies import engine, store
 
 type Metrics = dict[str, float]
 

@@ -16,7 +16,7 @@ from roamcast.node.strategies import strategy
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
 # These may use sockets, threads and the clock.
-NODE_IO = ("node/host/", "node/client/")
+NODE_IO = ("node/host/", "node/client/", "extensions/deployment/")
 IO_MODULES = {
     "asyncio",
     "multiprocessing",
@@ -38,6 +38,13 @@ RECONCILER_VARIANTS = (
     "tests/node/reconcile/*.py",
     "tests/node/support/reconcile/faulty_reconcilers.py",
 )
+
+
+def node_modules() -> list[Path]:
+    """Return the modules that a node and its programs load, including those of extensions."""
+    skipped = ("extensions/papers/experiments/", "extensions/papers/commands/", "extensions/rivals/adapters/")
+    folders = ("node", "extensions/papers", "extensions/rivals", "extensions/deployment/mqtt")
+    return [path for folder in folders for path in modules(folder) if not relative(path).startswith(skipped)]
 
 
 def modules(package: str) -> list[Path]:
@@ -103,8 +110,10 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
 
 def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
-    for path in modules("node"):
-        allowed = sys.stdlib_module_names | {"node", "errors", "migrations", "toml_file", "cbor2"}
+    for path in node_modules():
+        allowed = sys.stdlib_module_names | {"node", "errors", "installed", "migrations", "toml_file", "cbor2"}
+        if relative(path).startswith("extensions/"):
+            allowed |= {"extensions"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
         if relative(path) == "node/client/asynchronous.py":
@@ -124,7 +133,7 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
 @pytest.mark.extended
 def test_the_protocols_use_no_io_clock_or_global_randomness():
     wrong = []
-    for path in modules("node"):
+    for path in node_modules():
         if relative(path).startswith(NODE_IO):
             continue
         tree = parsed(path)
@@ -255,7 +264,7 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 
 def test_subcommands_import_libraries_lazily():
     wrong = []
-    for path in modules("cli"):
+    for path in [*modules("cli"), *ROOT.glob("extensions/*/commands/**/*.py")]:
         if path.name in ("wheel_hook.py", "mypyc_setup.py", "float_sums.py"):  # only builds load them
             continue
         for item in parsed(path).body:

@@ -14,9 +14,7 @@ from roamcast.node.core import overlay
 from roamcast.node.core.base.component import Component, HopHandlers
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import Digest, TreeListener, TreeStatus
-from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.delivery import EventDelivery
-from roamcast.node.layers.faults import Injection, Injector
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
@@ -29,10 +27,6 @@ from roamcast.node.core.link.unicast.one_hop import OneHopTransport
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.node import Node
-from roamcast.extensions.papers.exchange.spare_search import SpareSearch
-from roamcast.node.tree.tree import Maodv
-from roamcast.extensions.papers.optimize.optimizer import Optimizer
-from roamcast.extensions.papers.optimize.radio_costs import RadioCosts
 from roamcast.node.core.overlay.tree import Tree, TreeClass
 from roamcast.node.core.parts.drop_policy import choose_entry
 from roamcast.node.core.parts.host import PartHost
@@ -40,7 +34,7 @@ from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.sessions import Sessions
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.restart_filter import RestartFilter
-from roamcast.node.core.routing_core import OPTIMIZERS, RoutingCore
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.core.settings_check import SettingsCheck
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
@@ -48,7 +42,7 @@ from roamcast.node.filters.location.geometry import Position
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import Epoch, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of
+from roamcast.node.wire.events import AnyEvent
 from roamcast.node.wire.messages import Beat
 
 TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in schema/config.toml
@@ -58,8 +52,7 @@ TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in sc
 class BaseBroker(Node):
     """A broker without layers. Call `install` before `start`. Raises ValueError if settings conflict.
 
-    `work_budget` is the number of steps per input (util/workqueue.py), or None for no limit. With `exchanges_links`,
-    the tree supports planned exchanges even if no setting needs them.
+    `work_budget` is the number of steps per input (util/workqueue.py), or None for no limit.
     """
 
     # A subclass may instrument these.
@@ -75,7 +68,6 @@ class BaseBroker(Node):
         decode: Decode,
         keys: Keyring | None,
         work_budget: int | None,
-        exchanges_links: bool,
     ) -> None:
         for conflict in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*conflict))
@@ -110,7 +102,6 @@ class BaseBroker(Node):
             source_router=self.source_router,
             delivery=self,
             create_tree=self._create_tree,
-            exchanges_links=exchanges_links,
             neighbors=self.neighbors,
             transport=transport,
             budget=self.budget,
@@ -122,11 +113,7 @@ class BaseBroker(Node):
         self.routing = core.routing
         self.store = core.store
         self._create_drop_policy()
-        self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
-        self.optimizer = self._create_optimizer()
-        self.spare_search: SpareSearch | None = None
-        if isinstance(self.tree, Maodv) and "exchanges" in self.tree.repair.uses:
-            self.require_spare_search()
+        self.settings_check = SettingsCheck(endpoint, self.links)
 
         # Clients
         advertiser = self.core.tree_routing if "advertised" in config.features() else None
@@ -140,7 +127,7 @@ class BaseBroker(Node):
         self.hop_handlers: HopHandlers = {}
         self._beacon_layers = endpoint.layers.with_hook("hello_received")
         self._overhearing_layers = endpoint.layers.with_hook("overheard")
-        self._injector: Injector | None = None
+        self._delivering_layers = endpoint.layers.with_hook("delivering")
 
     # ---- construction ----------------------------------------------------------------------------------------------
     def _create_tree(self, listener: TreeListener) -> Tree:
@@ -160,27 +147,9 @@ class BaseBroker(Node):
             policy.__init__()
             self.store.drop_policy = partial(choose_entry, policy)
 
-    def _create_optimizer(self) -> Optimizer | None:
-        if self.config.optimize == "none":
-            return None
-        costs = RadioCosts(self.endpoint, self.neighbors, self.qualities)
-        return OPTIMIZERS[self.config.optimize](self.core.optimizer_context(costs))
-
-    def require_spare_search(self) -> SpareSearch:
-        """Return the search for spare links. The tree must support planned exchanges."""
-        if self.spare_search is None:
-            tree = self.tree
-            exchange = self.core.exchange
-            assert isinstance(tree, Maodv), "required by config.toml"
-            assert exchange is not None, "required by config.toml"
-            search = SpareSearch(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
-            tree.switch_parent = search.switch_parent
-            self.spare_search = search
-        return self.spare_search
-
-    def install(self, *layers: Layer | None) -> None:
+    def install(self, *layers: Component | None) -> None:
         """Add the layers, and merge the handlers of all components. None stands for a layer that is turned off."""
-        self.core.add(self.spare_search, self.settings_check, self.sessions, self.optimizer, *layers)
+        self.core.add(self.settings_check, self.sessions, *layers)
         relay_handlers: HopHandlers = {}
         link_layer: list[Component] = [self.neighbors, self.load, self.links, self.relay, self.source_router]
         for component in link_layer + self.core.components:
@@ -275,15 +244,6 @@ class BaseBroker(Node):
     def _unhandled(self, sender: Peer, message: wire.Message) -> None:
         if sender.node in self.neighbors.two_way:
             self.settings_check.unhandled_message(sender.node, message)
-
-    def inject(self, injection: Injection) -> None:
-        """Corrupt the routing state for an experiment, and record the routing table from now on."""
-        if self._injector is None:
-            self._injector = Injector(self.endpoint, self.routing, self.core.link_handlers)
-            self._injector.watch(self.sessions, self.clients.advertising)
-            self.core.link_filters.append(self._injector.intercept)
-            self.core.add(self._injector)
-        self._injector.inject(injection)
 
     def set_position(self, position: Position) -> None:
         """Tell the node where it is. The position holds until the next call."""
@@ -393,8 +353,6 @@ class BaseBroker(Node):
 
     # ---- Delivery ----------------------------------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        if published_at is None:  # a late event may have crossed several trees
-            self.settings_check.path_observed(event.hop_count)
-        if self.optimizer is not None:
-            self.optimizer.consumed(id_of(event))
+        for layer in self._delivering_layers:
+            layer.delivering(event, published_at)
         return self.delivery.deliver(client, event, published_at)

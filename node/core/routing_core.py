@@ -25,20 +25,13 @@ from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.one_hop import OneHopTransport
-from roamcast.node.core.overlay import ExchangeableTree
-from roamcast.extensions.papers import exchange
-from roamcast.extensions.papers import optimize
-from roamcast.extensions.papers.exchange.coordinator import Exchange
-from roamcast.node.core.routing.interceptor import Interceptor
-from roamcast.extensions.papers.optimize.optimizer import Optimizer
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices, Part
 from roamcast.node.core.routing import recovery
-from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.constructor import create_strategy
 from roamcast.node.core.routing.duplicates import SeenEvents
-from roamcast.extensions.papers.routing.location import LocationForwarding
+from roamcast.node.core.routing.interceptor import Interceptor
 from roamcast.node.core.routing.reconciler import NEW_ENDS, LinksOnly, Reconciler, Routing
 from roamcast.node.core.routing.reconciler import Context as ReconcilerContext
 from roamcast.node.core.routing.recovery import Recovery
@@ -57,21 +50,19 @@ type ReconcilerFactory = Callable[[ReconcilerContext[Routing]], Reconciler]
 STRATEGIES: Mapping[str, StrategyFactory] = implementations("strategy")
 RECONCILERS: Mapping[str, ReconcilerFactory] = implementations("reconcile")
 RECOVERIES: Mapping[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")
-OPTIMIZERS: Mapping[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class RoutingCore:
-    """One node's table, tree, strategy, reconciler, recovery and planned exchange, as `endpoint.config` selects them.
+    """One node's table, tree, strategy, reconciler and recovery, as `endpoint.config` selects them.
 
-    Implements `TreeListener`, `ExchangeListener`, `SourceRouteListener` and `RecoveryDelivery` (interfaces.py).
+    Implements `TreeListener`, `SourceRouteListener` and `RecoveryDelivery` (interfaces.py).
 
     Args:
         create_tree: Returns the tree protocol, given its listener.
         table, seen: Replace the subscription table and the duplicate filter.
         strategy, reconciler: Replace the classes that the settings select, for variants of an algorithm.
-        exchanges: Support planned exchanges even if no setting needs them, because the caller requests its own.
-        exchanges_links: Support the exchanges of a layer, such as a planned stop. They keep FIFO order by default.
+        announcements_may_wait: False if a component of the caller's needs subscriptions to leave at once.
 
     The other arguments are passed to the strategy; see `routing.strategy.Context`.
     """
@@ -88,8 +79,7 @@ class RoutingCore:
         seen: SeenEvents | None = None,
         strategy: StrategyFactory | None = None,
         reconciler: ReconcilerFactory | None = None,
-        exchanges: bool = False,
-        exchanges_links: bool = False,
+        announcements_may_wait: bool = True,
         record_events: bool = True,
         neighbors: Neighborhood | None = None,
         transport: OneHopTransport | None = None,
@@ -103,7 +93,7 @@ class RoutingCore:
         self._channels = channels
         self._source_router = source_router
         self._delivery = delivery
-        self._committed_links: dict[LinkId, None] = {}  # unlike the routing's, without an exchange's planned link
+        self.committed_links: dict[LinkId, None] = {}  # the tree's links; the routing may have one that is only planned
         self.features = config.features()
         self.table = SubscriptionTable() if table is None else table
         self.seen = SeenEvents(endpoint.env.now, config.signatures, endpoint.limiter) if seen is None else seen
@@ -114,15 +104,13 @@ class RoutingCore:
         self.tree = create_tree(self)
         self.recovery = self._create_recovery()
 
-        uses_order = exchanges or "exchanges" in self.features
-        order = "fifo" if config.order == "none" and not uses_order else config.order
-        interceptor = Interceptor(channels) if uses_order or exchanges_links else None
+        self.interceptor = Interceptor(channels)
         if budget is None:  # ideal links share no channel
             monitor = CongestionMonitor(config.data_rate, routed=True)
             budget = RecoveryBudget(endpoint, ChannelLoad(endpoint, Neighborhood(), monitor))
         self.context = ctx = Context(
             endpoint=endpoint,
-            channels=interceptor or channels,
+            channels=self.interceptor,
             tree=self.tree,
             delivery=delivery,
             table=self.table,
@@ -137,12 +125,11 @@ class RoutingCore:
             parts=self.parts,
             has_room=channels.accepts_control,
             is_busy=is_busy,
-            announcements_may_wait=config.is_active("announcement_delay") and not exchanges,
+            announcements_may_wait=announcements_may_wait and config.is_active("announcement_delay"),
         )
         self.routing = (strategy or self._selected_strategy())(ctx)
         # Without a tree, this is a null object that never gets a link.
         self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
-        self.exchange = None if interceptor is None else self._create_exchange(interceptor, order)
         self.reconciler = self._create_reconciler(reconciler)
 
         self.components: list[Component] = []
@@ -150,8 +137,6 @@ class RoutingCore:
         self.routed_handlers: RoutedHandlers = {}
         # These see each message of a tree link before its handler does, and return True to consume the message.
         self.link_filters: list[Callable[[LinkId, wire.Message], bool]] = []
-        if self.exchange is not None:
-            self.link_filters.append(self.exchange.received)
         self.add(self.routing, self.parts, self.tree, self.reconciler, self.recovery)
 
     # ---- construction ----------------------------------------------------------------------------------------------
@@ -173,25 +158,8 @@ class RoutingCore:
 
     def _selected_strategy(self) -> StrategyFactory:
         config = self._endpoint.config
-        if config.strategy == "subscription" and "advertised" in config.features():
-            return AdvertisedForwarding
-        if config.is_active("location_tables"):
-            return LocationForwarding
-        return partial(create_strategy, STRATEGIES[config.strategy])
-
-    def _create_exchange(self, interceptor: Interceptor, order: str) -> Exchange:
-        assert isinstance(self.routing, SubscriptionForwarding), "required by config.toml"
-        ctx = exchange.Context(
-            endpoint=self._endpoint,
-            channels=self._channels,
-            interceptor=interceptor,
-            tree=cast(ExchangeableTree, self.tree),  # config.toml refuses any other tree
-            routing=self.routing,
-            table=self.routing.table,
-            listener=self,
-            order=order,
-        )
-        return Exchange(ctx)
+        replacement: StrategyFactory | None = config.strategy_replacement()
+        return replacement or partial(create_strategy, STRATEGIES[config.strategy])
 
     def _create_reconciler(self, variant: ReconcilerFactory | None) -> Reconciler:
         ctx = ReconcilerContext(
@@ -209,18 +177,6 @@ class RoutingCore:
         reconciler = self.parts.allocate(create, "reconcile")
         reconciler.__init__(ctx)
         return cast(Reconciler, reconciler)
-
-    def optimizer_context(self, costs: optimize.Costs) -> optimize.Context:
-        """Return the collaborators of an optimizer. The core must support planned exchanges."""
-        assert self.exchange is not None
-        return optimize.Context(
-            endpoint=self._endpoint,
-            channels=self._channels,
-            links=self._committed_links,
-            exchanger=self.exchange,
-            costs=costs,
-            table=self.routing.table,
-        )
 
     def add(self, *components: Component | None) -> None:
         """Register the components' handlers and hooks. None stands for a component that the settings turn off."""
@@ -274,13 +230,13 @@ class RoutingCore:
             self._endpoint.dropped("misplaced")
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """Report a failed channel to its owner: a planned exchange, or the tree."""
-        if self.exchange is None or not self.exchange.link_failed(link):
+        """Report a failed channel to its owner, which is the tree unless a component claims it."""
+        if not any(component.claims_failed_link(link) for component in self.components):
             self.tree.link_failed(link, reason)
 
-    # ---- TreeListener and ExchangeListener -------------------------------------------------------------------------
+    # ---- TreeListener ----------------------------------------------------------------------------------------------
     def gained(self, link: LinkId) -> None:
-        self._committed_links[link] = None
+        self.committed_links[link] = None
         self._record_link("link_gained", link)
         self._channels.open(link)
         self.reconciler.gained(link)
@@ -288,12 +244,10 @@ class RoutingCore:
             component.link_gained(link)
 
     def lost(self, link: LinkId, reason: str) -> None:
-        self._committed_links.pop(link, None)
+        self.committed_links.pop(link, None)
         self._record_link("link_lost", link, reason=reason)
         self._channels.close(link)
         self.reconciler.lost(link)
-        if self.exchange is not None:
-            self.exchange.lost(link)
         for component in self.components:
             component.link_lost(link)
 
@@ -318,12 +272,13 @@ class RoutingCore:
         for component in self.components:
             component.tree_changed()
 
+    # ---- a working link is replaced; the caller updates the channels and the routing itself ------------------------
     def retired(self, link: LinkId) -> None:
-        self._committed_links.pop(link, None)
+        self.committed_links.pop(link, None)
         self._record_link("link_lost", link, reason="exchanged")
 
     def adopted(self, link: LinkId) -> None:
-        self._committed_links[link] = None
+        self.committed_links[link] = None
         self._record_link("link_gained", link)
         for component in self.components:
             component.link_gained(link)

@@ -174,8 +174,9 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
             "a run directory"
         )
     if _table(path, document, "hosts").get("numbers") == "names" and "root" in _table(path, document, "node"):
+        root = _table(path, document, "node")["root"]
         raise SettingsError(
-            f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node reads it as an id; '
+            f'{path}: node.root: found {root} with hosts.numbers = "names", but a node reads it as an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
     radio = _table(path, document, "radio")

@@ -23,7 +23,7 @@ from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.node.types import LinkId
 
 REJOIN_WINDOW = 10.0  # s after a restart during which a former neighbor's new link inherits its old entries
-EVENT_CARRIERS = (*wire.EVENTS, wire.Late, wire.InColor)
+EVENT_CARRIERS = (*wire.EVENTS, wire.Late, *wire.having("wraps_event"))
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
 type SavedTable = Mapping[str, Sequence[str]]

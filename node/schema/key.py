@@ -42,6 +42,8 @@ class Choice(NamedTuple):
     needs: tuple[str, ...] = ()
     excludes: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
+    compared: tuple[str, ...] = ()
+    tables: int = 1
     plugin: Plugin | None = None  # its value is the class
     base: str = ""  # the built-in choice that a plugin extends, and counts as
     parameters: Mapping[str, Key] = {}  # a plugin's own keys, in the table `parameters`
@@ -65,6 +67,7 @@ class Key(NamedTuple):
     basic: bool = False
     shared: bool = False
     secret: bool = False
+    real_time: bool = False
     required: bool = False
     other_choices: str = ""  # for errors: how to add a choice
 
@@ -125,7 +128,7 @@ def table_errors(
 def parse_key(file: str, name: str, table: Mapping[str, Any]) -> Key:
     """Return the key that a table of a schema file defines. Raises SchemaError."""
     where = f"{file}: [{name}]"
-    optional = "default range at_least at_most longest unit basic shared secret required with keys choices"
+    optional = "default range at_least at_most longest unit basic shared secret real_time required with keys choices"
     check_keys(where, table, "type doc", optional)
     if table["type"] not in KINDS:
         raise SchemaError(f"{where} type: {table['type']!r} is none of {', '.join(KINDS)}")
@@ -142,9 +145,9 @@ def parse_key(file: str, name: str, table: Mapping[str, Any]) -> Key:
 
 def parse_choice(where: str, name: str, table: Mapping[str, Any]) -> Choice:
     """Return the choice that a table defines. Raises SchemaError, which starts with `where`."""
-    check_keys(where, table, required="doc", optional="part supplies needs excludes keys")
-    lists: dict[str, Any] = {key: tuple(table.get(key, ())) for key in CHOICE_LISTS}
-    return Choice(name, table["doc"], table.get("part", ""), **lists)
+    check_keys(where, table, required="doc", optional="part supplies needs excludes keys compared tables")
+    lists: dict[str, Any] = {key: tuple(table.get(key, ())) for key in (*CHOICE_LISTS, "compared")}
+    return Choice(name, table["doc"], table.get("part", ""), tables=table.get("tables", 1), **lists)
 
 
 def quote(value: object) -> str:

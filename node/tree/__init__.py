@@ -11,7 +11,6 @@ dense_cell  fewer replies and random backoff among many neighbors
 merge       discovery of a link to another tree (OFFER)
 join        loop-free activation of the link that a repair or merge selected (JOIN, GRANT, REFUSE, ACTIVATE, REPLACED)
 state       the states of a node, and the order of heights that lets a join be granted locally
-reroot      pointer reversal in a planned exchange (TURN)
 
 The *leader* is the root of a tree. An *orphan* has lost its parent, and acts as its subtree's root during the repair;
 that subtree is *seeking*. The *reconfiguration path* is the new tree path between the ends of the lost link.

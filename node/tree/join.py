@@ -24,9 +24,9 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.core.base.component import HopHandlers
 from roamcast.node.core.overlay import Context, can_add_link
-from roamcast.node.tree.state import MAX_PATH, REQUEST_MASK, TreeNode, TreeState
 from roamcast.node.environment import Timer
 from roamcast.node.mypyc import mypyc_attr
+from roamcast.node.tree.state import MAX_PATH, REQUEST_MASK, TreeNode, TreeState
 from roamcast.node.types import LinkId, NodeId, Peer, Route, has_loop, route_index
 from roamcast.node.util.containers import BoundedDict, SeenSet
 

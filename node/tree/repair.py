@@ -8,12 +8,12 @@ from functools import partial
 from typing import ClassVar, NamedTuple, Protocol
 
 from roamcast.node.core.overlay import Context
+from roamcast.node.core.parts.part import Part
+from roamcast.node.schema.plugins import PluginCrash
 from roamcast.node.tree.discovery import RequestId, RouteRequest
 from roamcast.node.tree.parents import Parents, link_cost
 from roamcast.node.tree.search import Candidate, Search
 from roamcast.node.tree.state import SEEKING, TreeNode
-from roamcast.node.core.parts.part import Part
-from roamcast.node.schema.plugins import PluginCrash
 from roamcast.node.types import LinkId, NodeId, Route
 
 type SwitchParent = Callable[[tuple[NodeId, ...], Callable[[str], None]], None]  # see `Repair.switch_parent`

@@ -13,11 +13,11 @@ from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
 from roamcast.node.core.overlay import MAX_DEPTH, Context
+from roamcast.node.environment import Timer
 from roamcast.node.tree.dense_cell import DENSE_CELL, random_backoff
 from roamcast.node.tree.join import Join
 from roamcast.node.tree.parents import link_cost
 from roamcast.node.tree.state import MAX_PATH, REQUEST_MASK, TreeNode, TreeState
-from roamcast.node.environment import Timer
 from roamcast.node.types import LinkId, Route, has_loop
 
 UNICAST_TRIES = 2  # of a request to one neighbor, which may have left

@@ -17,13 +17,14 @@ from roamcast.node import wire
 from roamcast.node.config import implementations
 from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.overlay import MAX_DEPTH, Context
+from roamcast.node.core.overlay.tree import Tree
+from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.tree.dense_cell import response_cost
 from roamcast.node.tree.discovery import RouteDiscovery
 from roamcast.node.tree.join import Join
 from roamcast.node.tree.merge import Merge
 from roamcast.node.tree.parents import Parents
 from roamcast.node.tree.repair import Repair, SwitchParent, checked_merge_cost
-from roamcast.extensions.papers.exchange.reroot import Reroot
 from roamcast.node.tree.search import Search
 from roamcast.node.tree.state import (
     BEACON_RISE,
@@ -34,8 +35,6 @@ from roamcast.node.tree.state import (
     Height,
     TreeState,
 )
-from roamcast.node.core.overlay.tree import Tree
-from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import transition
@@ -368,7 +367,7 @@ class _RepairHooks(Protocol):
 
 
 class Maodv(RootedTree):
-    """A `Tree` and `ExchangeableTree` that repairs and merges over radio neighbors.
+    """A `Tree` that repairs and merges over radio neighbors.
 
     With `repair = false`, an orphan becomes a leader at once, and only a merge connects its subtree again.
     """
@@ -378,37 +377,29 @@ class Maodv(RootedTree):
         self._next_parent_check = 0.0  # s
         self.parents = Parents(ctx, self)
         self.switch_parent: SwitchParent | None = None  # set by a broker that can exchange links
-        self._ctx = ctx
+        self.parent_observers: list[Callable[[], None]] = []  # called just before the parent changes
+        self.context = ctx
         self._request_base = self._env.random.getrandbits(31)  # so that replies to an earlier incarnation do not match
         self._search: Search | None = None  # the latest
         self.repair = self._create_repair()
         self._hooks: _RepairHooks = self.repair
-        # Exchanges on purpose reverse pointers regardless of the heights.
         self._hears_beacons = type(self.repair).on_beacon_heard is not Repair.on_beacon_heard  # saves time
+        # Exchanges on purpose reverse pointers regardless of the heights.
         self.join.grants_locally = self.repair.joins_locally and "exchanges" not in self._config.features()
         self.discovery = RouteDiscovery(ctx, self, self.join, self.repair)
         self.merge = Merge(ctx, self, self.join, partial(checked_merge_cost, self.repair))
-        self._reroot = reroot = Reroot(ctx, self, self.join)
-        self.link_to = reroot.link_to
-        self.may_link = reroot.may_link
-        self.hold = reroot.hold
-        self.commit = reroot.commit
-        self.release = reroot.release
-        self.missed = reroot.missed
         self.relay_handlers |= {
             wire.Rreq: self.discovery.on_relayed_rreq,
             wire.Rrep: self.discovery.on_rrep,
             wire.Offer: self.merge.on_offer,
         }
         self.hop_handlers[wire.Rreq] = self.discovery.on_broadcast_rreq
-        self.link_handlers[wire.Turn] = reroot.on_turn
-        self.link_handlers[wire.Height] = reroot.on_height
 
     def _create_repair(self) -> Repair:
-        assert self._ctx.parts is not None, "a repair needs the node's services"
+        assert self.context.parts is not None, "a repair needs the node's services"
         cls = implementations("parent_selection")[self._config.parent_selection]
-        repair = self._ctx.parts.allocate(cls, "repair")
-        repair._attach_tree(self._ctx, self)
+        repair = self.context.parts.allocate(cls, "repair")
+        repair._attach_tree(self.context, self)
         repair.__init__()
         return cast(Repair, repair)
 
@@ -455,19 +446,23 @@ class Maodv(RootedTree):
     def set_parent(self, node: NodeId) -> None:
         if search := self.open_search():  # another root's ACTIVATE has given this node a parent
             search.abandon("joined")
-        self._reroot.parent_changed()
+        self._announce_parent_change()
         super().set_parent(node)
 
     def become_root(self, state: TreeState) -> None:
-        self._reroot.parent_changed()
+        self._announce_parent_change()
         super().become_root(state)
+
+    def _announce_parent_change(self) -> None:
+        for observer in self.parent_observers:
+            observer()
 
     def _find_parent(self, lost: LinkId | None, old_path: Route, old_depth: int) -> None:
         if self.suspended:
             self.become_root(TreeState.LEADER)
             return
         last_request = self._request_base if self._search is None else self._search.last_request
-        search = Search(self._ctx, self, self.join, self.repair, lost, old_path, old_depth, last_request)
+        search = Search(self.context, self, self.join, self.repair, lost, old_path, old_depth, last_request)
         self._search = search
         if self._config.repair:
             self._hooks.on_parent_lost(search)

@@ -14,6 +14,7 @@ COUNTER_BYTES = 21  # a filter's hash and sequence number
 
 type AnyEvent = "wire.Event | wire.TaggedEvent"
 type EventVersion = bytes
+_WRAPPERS = wire.having("wraps_event")
 _VERSION = struct.Struct("!IIId")
 
 
@@ -47,8 +48,8 @@ def carried_event_id(message: wire.Message) -> str | None:
     if isinstance(message, wire.Event):
         return id_text(message)
     inner = message.event if type(message) is wire.Late else message
-    if type(message) is wire.Gray or type(message) is wire.InColor:
-        inner = message.message
+    if type(message) in _WRAPPERS:
+        inner = getattr(message, "message")
     return id_text(inner) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
 
 

@@ -14,11 +14,14 @@ import pytest
 
 from tests.support.checkout import ROOT, copy_checkout, relative
 
+_PAPERS = "colored_tree exchange fixed_tree gossip optimize routing stabilizing".split()
+_DEPLOYMENT = "commands/test_radio.py fleet/device fleet/management mqtt radio test_systemd_unit.py".split()
 TESTS = (
     "tests/node",
-    "tests/extensions/deployment/fleet/device",
-    "tests/extensions/deployment/fleet/management",
-    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output radio status sub".split()),
+    *(f"tests/extensions/papers/{name}" for name in _PAPERS),
+    *(f"tests/extensions/rivals/{name}" for name in ("protocols", "test_flooding.py", "test_mpr_flooding.py")),
+    *(f"tests/extensions/deployment/{name}" for name in _DEPLOYMENT),
+    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output status sub".split()),
 )
 TEST_PACKAGES = "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy".split()
 ABSENT_PACKAGES = ("pandas", "pyarrow", "orjson", "scapy", "shapely", "pyproj")

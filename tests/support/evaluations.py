@@ -4,13 +4,13 @@ from dataclasses import replace
 from functools import partial
 from operator import itemgetter
 
+from roamcast.experiments.studies import engine
 from roamcast.extensions.papers.experiments import simulators
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
 from roamcast.extensions.papers.experiments.papers import dynamic_topology
 from roamcast.extensions.papers.experiments.points import mean
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.verdicts import Condition, about, above, below
-from roamcast.experiments.studies import engine
 
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5, "seeds": 2}
 

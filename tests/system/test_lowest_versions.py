@@ -22,7 +22,8 @@ TESTS = (
     "tests/analysis/comparison/test_confidence.py",  # SciPy's statistics
     "tests/cli/commands/test_completion.py",  # shtab
     "tests/emulation/capture/test_dissect.py",  # Scapy
-    "tests/extensions/deployment/fleet/test_wheelhouse.py::test_the_wheels_follow_the_python_of_the_device",  # packaging
+    # packaging
+    "tests/extensions/deployment/fleet/test_wheelhouse.py::test_the_wheels_follow_the_python_of_the_device",
     "tests/mobility/obstacles",  # Shapely
     "tests/mobility/test_geo.py",  # pyproj
     "tests/node/host/keys",  # cryptography

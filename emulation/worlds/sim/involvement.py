@@ -17,19 +17,7 @@ from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId, NodeId
 
-ROUTING_MESSAGES = (
-    wire.Sub,
-    wire.Unsub,
-    wire.SubFlush,
-    wire.Rec,
-    wire.Snapshot,
-    wire.Owned,
-    wire.ForTable,
-    wire.Adv,
-    wire.Unadv,
-    wire.Loc,
-    wire.AdvSnapshot,
-)
+ROUTING_MESSAGES = wire.having("updates_routes")
 
 
 type Cause = tuple[str, LinkId]  # ("lost", the link that was lost), or ("gained", a new one that replaces none)

@@ -30,6 +30,8 @@ FILES = {
     "cli/commands": "__init__.py doctor.py journal.py key.py node.py pub.py status.py sub.py",
     "emulation": "__init__.py linux/__init__.py linux/kernel.py",
     "extensions": "__init__.py catalog.json rivals/*.* rivals/protocols/*.py",
+    "extensions/papers": "*.* colored_tree/*.py exchange/*.py fixed_tree/*.py gossip/*.py optimize/*.py routing/*.py "
+    "stabilizing/*.py",
     "extensions/deployment": "__init__.py systemd.py unit.py roamcast.service commands/__init__.py commands/mqtt.py "
     "commands/radio.py mqtt/*.py radio/*.py fleet/__init__.py fleet/device/**/*.py fleet/management/*.py",
     "migrations": "__init__.py checkpoint.py formats.py keys.py node_log.py node_state.py renames.py runs.py",

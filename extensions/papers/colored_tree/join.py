@@ -4,7 +4,7 @@ In the thesis all brokers can reach each other. Over radio, a join starts at the
 follows only redirects to neighbors. A broker that finds no parent this way is eventually accepted by a full one.
 """
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.overlay import Context
 from roamcast.node.environment import Timer
 from roamcast.node.types import LinkId, NodeId, Peer

@@ -9,9 +9,10 @@ disjoint cycles. All state is discarded at the next RECOLOR, so there is nothing
 from collections.abc import Callable
 from typing import Protocol
 
-from roamcast.node import schema, wire
-from roamcast.node.core.overlay import Context
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.colored_tree.layer import Layer, Role
+from roamcast.node import schema
+from roamcast.node.core.overlay import Context
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 
 MAX_CYCLE = schema.bound("PROPOSE", "cycle")

@@ -11,12 +11,13 @@ import random
 from collections.abc import Callable
 from functools import partial
 
-from roamcast.node import wire
-from roamcast.node.core.base.interfaces import COLORS, Coloring, TreeStatus
-from roamcast.node.core.overlay import MAX_DEPTH, Context, can_add_link
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.colored_tree.coloring import COLORS, Coloring
 from roamcast.extensions.papers.colored_tree.join import TIMEOUT_MARGIN, Joiner, Waitlist
 from roamcast.extensions.papers.colored_tree.layer import Layer, Role
 from roamcast.extensions.papers.colored_tree.proposals import Proposals
+from roamcast.node.core.base.interfaces import TreeStatus
+from roamcast.node.core.overlay import MAX_DEPTH, Context, can_add_link
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.environment import Timer
 from roamcast.node.types import LinkId, NodeId, Peer, Route

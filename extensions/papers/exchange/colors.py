@@ -12,7 +12,7 @@ A LATE event has no color and no order: it may cross both links, and the duplica
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange import Context
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, size_of

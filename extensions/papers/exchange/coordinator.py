@@ -8,11 +8,15 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from roamcast.node import schema, wire
-from roamcast.node.core.overlay import Plan
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange import Context
 from roamcast.extensions.papers.exchange.colors import CycleLinks
+from roamcast.extensions.papers.exchange.interfaces import ExchangeableTree, Plan
 from roamcast.extensions.papers.exchange.participant import Participant
+from roamcast.node import schema
+from roamcast.node.core.base.component import Component
+from roamcast.node.core.routing.subscription import SubscriptionForwarding
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.environment import Timer
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 from roamcast.node.util.containers import BoundedDict
@@ -41,10 +45,11 @@ class _Request:
     attempts: int = 0
 
 
-class Exchange:
-    """Implements `interfaces.Exchanger`. The broker offers it every channel message, and reports lost links."""
+class Exchange(Component):
+    """Implements `interfaces.Exchanger`. The routing core offers it every channel message."""
 
     def __init__(self, ctx: Context) -> None:
+        super().__init__()
         self._ctx = ctx
         self._endpoint = ctx.endpoint
         self._env = ctx.endpoint.env
@@ -109,12 +114,12 @@ class Exchange:
             return self.participant is not None and self.participant.intercept(link, message)
         return True
 
-    def lost(self, link: LinkId) -> None:
-        """Abort the exchange if the lost tree link is on its cycle. Call this after updating the routing."""
+    def link_lost(self, link: LinkId) -> None:
+        """Abort the exchange if the lost tree link is on its cycle. The routing has been updated."""
         if self.participant and self.participant.is_on_cycle(link):
             self.participant.abort("link_lost", in_link=link)
 
-    def link_failed(self, link: LinkId) -> bool:
+    def claims_failed_link(self, link: LinkId) -> bool:
         """Handle a failed channel and return True, or return False if the channel belongs to the tree."""
         if self.participant and link == self.participant.links.new and not self.participant.committed:
             self.participant.abort("link_lost", in_link=link)
@@ -215,6 +220,25 @@ class Exchange:
     def _close(self, link: LinkId) -> None:
         self._closing.pop(link).cancel()
         self._ctx.channels.close(link)
+
+
+def add_exchange(core: RoutingCore, tree: ExchangeableTree, order: str) -> Exchange:
+    """Let a routing core take part in planned exchanges. `order` is a choice of the setting with that name."""
+    assert isinstance(core.routing, SubscriptionForwarding), "required by config.toml"
+    ctx = Context(
+        endpoint=core.context.endpoint,
+        channels=core.interceptor.channels,
+        interceptor=core.interceptor,
+        tree=tree,
+        routing=core.routing,
+        table=core.routing.table,
+        listener=core,
+        order=order,
+    )
+    exchange = Exchange(ctx)
+    core.add(exchange)
+    core.link_filters.append(exchange.received)
+    return exchange
 
 
 def _is_cycle(cycle: Route, old: int) -> bool:

@@ -9,11 +9,12 @@ import math
 from collections import Counter
 from functools import partial
 
-from roamcast.node import wire
-from roamcast.node.config import NodeConfig
-from roamcast.node.core.base.interfaces import Channels, Exchanger, HopRelay, LocalNode
-from roamcast.node.core.base.layer import Layer
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.interfaces import Exchanger
 from roamcast.extensions.papers.exchange.spare_search import MAX_REACH, MIN_QUALITY, REPLY_TIMEOUT, Scope, SpareSearch
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import Channels, HopRelay, LocalNode
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.tree.tree import Maodv
 from roamcast.node.types import LinkId, Route
 
@@ -61,11 +62,11 @@ class LinkDrain(Layer):
         self.link_handlers = {wire.Reparent: self._reparent_received, wire.NoSpare: self._no_spare_received}
 
     # ---- the stopping broker
-    def begin(self) -> None:
+    def begin_stop(self) -> None:
         """Offer no more spare links to others."""
         self._search.offers_spares = False
 
-    def advance(self) -> bool:
+    def hand_over_links(self) -> bool:
         """Ask the next child if its turn has come. Return whether no link is left that could be replaced."""
         if self._exchanger.busy:
             return False

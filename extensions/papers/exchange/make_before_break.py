@@ -11,13 +11,7 @@ Hysteresis and exponential backoff prevent flapping. A link that breaks first is
 from dataclasses import dataclass
 from functools import partial
 
-from roamcast.node import wire
-from roamcast.node.core.base.interfaces import (
-    Broadcaster,
-    SourceRouting,
-)
-from roamcast.node.core.base.layer import Layer
-from roamcast.node.core.link.quality import Quality, QualityEstimator
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange.spare_search import (
     MIN_QUALITY,
     REPLY_TIMEOUT,
@@ -26,6 +20,12 @@ from roamcast.extensions.papers.exchange.spare_search import (
     decode_quality,
     encode_quality,
 )
+from roamcast.node.core.base.interfaces import (
+    Broadcaster,
+    SourceRouting,
+)
+from roamcast.node.core.base.layer import Layer
+from roamcast.node.core.link.quality import Quality, QualityEstimator
 from roamcast.node.tree.tree import RootedTree
 from roamcast.node.types import LinkId, Route
 from roamcast.node.util.timers import PeriodicTimer

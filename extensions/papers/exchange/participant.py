@@ -28,10 +28,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from enum import auto
 
-from roamcast.node import schema, wire
-from roamcast.node.core.overlay import Plan
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange import Context
 from roamcast.extensions.papers.exchange.colors import Colors, CycleLinks
+from roamcast.extensions.papers.exchange.interfaces import Plan
+from roamcast.node import schema
 from roamcast.node.core.routing.propagation import MAX_SINCE
 from roamcast.node.core.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId

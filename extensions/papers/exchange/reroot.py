@@ -1,10 +1,10 @@
-"""Reversal of parent pointers in a planned exchange (extensions/papers/exchange/).
+"""Reversal of parent pointers in a planned exchange.
 
 The subtree below the old link is rerooted at the new link. When the child end of the old link commits, it makes the
 next broker of the cycle its parent and sends it TURN. Each receiver does the same at its own commit, up to the new
 link. If the reversal stops halfway, the inconsistent link is closed and repaired like any other.
 
-Where joins rely on heights (state.py), the exchange keeps their order. The child end of the old link stops rising, and
+Where joins rely on heights (`Height`), the exchange keeps their order. The child end of the old link stops rising, and
 HEIGHT takes its height around the cycle. The path down to the new parent rises at LOCK, and the reversed path at TURN.
 
 docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle.
@@ -12,10 +12,11 @@ docs/development/loop-freedom.md shows why concurrent joins cannot close a cycle
 
 from typing import NamedTuple
 
-from roamcast.node import wire
-from roamcast.node.core.overlay import Context, Plan, can_add_link
-from roamcast.node.tree.join import Join
-from roamcast.node.tree.state import TreeNode
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.interfaces import Plan
+from roamcast.node.core.base.component import Component
+from roamcast.node.core.overlay import can_add_link
+from roamcast.node.tree.tree import Maodv
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
@@ -29,20 +30,24 @@ class _OldLink(NamedTuple):
     link: LinkId
 
 
-class Reroot:
+class Reroot(Component):
     """The `ExchangeableTree` operations of the MAODV tree."""
 
-    def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
+    def __init__(self, tree: Maodv) -> None:
+        super().__init__()
+        ctx = tree.context
         self._endpoint = ctx.endpoint
         self._ctx = ctx
         self._tree = tree
-        self._join = join
+        self._join = tree.join
         self._plan: Plan | None = None  # held, but not yet committed
         self._below = False  # this broker is known to be below the old link of the held plan
         self._invalidated = False
         self._old_link: _OldLink | None = None  # from the last plan in which this broker was an old end
         self._keeps_heights = "exchanges" not in ctx.endpoint.config.features()  # otherwise only roots grant joins
         self._base_heights: BoundedDict[tuple[NodeId, int], int] = BoundedDict(MAX_HEIGHTS)  # by sender and link token
+        self.link_handlers = {wire.Turn: self.on_turn, wire.Height: self.on_height}
+        tree.parent_observers.append(self.parent_changed)
 
     def link_to(self, node: NodeId) -> LinkId | None:
         return self._tree.links.get(node)
@@ -94,6 +99,9 @@ class Reroot:
     def missed(self, plan: Plan) -> None:
         if self._old_link is not None and self._old_link.plan == plan:  # `on_turn` handles the other links
             self._tree.close_link(self._old_link.link, "exchange", notify=True)
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        self._tree.link_failed(link, reason)
 
     def parent_changed(self) -> None:
         """Invalidate a held plan that depends on the direction of the parent pointer."""

@@ -9,9 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.interfaces import Exchanger
 from roamcast.node.core.base.component import Component
-from roamcast.node.core.base.interfaces import Exchanger, Neighborhood, Radio, SourceRouting
+from roamcast.node.core.base.interfaces import Neighborhood, Radio, SourceRouting
 from roamcast.node.core.link.quality import QualityEstimator
 from roamcast.node.tree.tree import RootedTree
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, tree_path

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.experiments.studies import store
+from roamcast.experiments.studies.engine import Params
 from roamcast.extensions.papers.experiments.points import Point, Sample
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.verdicts import Condition
-from roamcast.experiments.studies import store
-from roamcast.experiments.studies.engine import Params
 
 
 class Claim(NamedTuple):

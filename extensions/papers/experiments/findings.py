@@ -6,13 +6,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
+from roamcast.experiments.studies import store
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments import result_files, simulators, verdicts
 from roamcast.extensions.papers.experiments.evaluation import Claim, Evaluation, Table
 from roamcast.extensions.papers.experiments.points import mean
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.verdicts import Condition, Range
-from roamcast.experiments.studies import store
-from roamcast.experiments.studies.engine import Params, Result
 from roamcast.util import csv_export
 from roamcast.util.atomic_write import write_atomic
 

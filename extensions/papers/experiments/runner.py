@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.experiments.studies import engine, store
+from roamcast.experiments.studies.engine import Params, Progress, Result
+from roamcast.experiments.studies.store import locked_folder
 from roamcast.extensions.papers.experiments import measured, plots, report, result_files, simulators
 from roamcast.extensions.papers.experiments.evaluation import Evaluation
 from roamcast.extensions.papers.experiments.findings import Findings, write_verdicts
 from roamcast.extensions.papers.experiments.result_files import Miss
-from roamcast.experiments.studies import engine, store
-from roamcast.experiments.studies.engine import Params, Progress, Result
-from roamcast.experiments.studies.store import locked_folder
 from roamcast.util.stages import stage
 
 MAX_SEEDS = 1000  # per point

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable
 
 import numpy as np
 
-from roamcast.extensions.papers.experiments.points import Point, Sample, mean
 from roamcast.experiments.studies.engine import Params, Result
+from roamcast.extensions.papers.experiments.points import Point, Sample, mean
 
 SEEDS = 30  # The number of runs behind each point of cugola-frey-murphy-picco-dynamic-topology, and our maximum.
 

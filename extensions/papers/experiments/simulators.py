@@ -5,10 +5,10 @@ from collections.abc import Callable
 from functools import partial
 
 from roamcast.emulation.worlds.sim.garbage_collection import reduced_gc
-from roamcast.extensions.papers.experiments import overlay
-from roamcast.extensions.papers.experiments.thesis import exchanges, hierarchy, layered, optimizing
 from roamcast.experiments.studies.backends import MEASURE, Backend
 from roamcast.experiments.studies.engine import Params, Result
+from roamcast.extensions.papers.experiments import overlay
+from roamcast.extensions.papers.experiments.thesis import exchanges, hierarchy, layered, optimizing
 
 _OVERLAY_PACKAGES = ("node", "extensions/papers/experiments/overlay")
 _THESIS_PACKAGES = (

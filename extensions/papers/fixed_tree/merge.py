@@ -8,12 +8,12 @@ do so too, at a lower rate, because a member may be the only one to know a broke
 from dataclasses import dataclass
 from functools import partial
 
-from roamcast.node import wire
-from roamcast.node.core.overlay import MAX_DEPTH, Context
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.fixed_tree.neighbors import RoutedNeighbors
 from roamcast.extensions.papers.fixed_tree.repair import Repair
-from roamcast.node.tree.tree import RootedTree
+from roamcast.node.core.overlay import MAX_DEPTH, Context
 from roamcast.node.schema import seeds
+from roamcast.node.tree.tree import RootedTree
 from roamcast.node.types import Address, LinkId, NodeId, Peer
 
 ROOT_PINGS, MEMBER_PINGS = 4, 1  # cached brokers per round

@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.fixed_tree.endpoint import RoutedEndpoint
 from roamcast.node.core.base.interfaces import Radio
 from roamcast.node.core.link.discovery.hello import HeardList
 from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.core.link.discovery.neighbors import Neighbors
-from roamcast.extensions.papers.fixed_tree.endpoint import RoutedEndpoint
 from roamcast.node.types import Address, NodeId, Peer
 
 IDLE_TIMEOUT = 3.0  # s for which a neighbor is kept without a tree link

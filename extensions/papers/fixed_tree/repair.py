@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
-from roamcast.node import wire
-from roamcast.node.core.overlay import Context
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.fixed_tree.endpoint import BrokerAddress
 from roamcast.extensions.papers.fixed_tree.neighbors import RoutedNeighbors
+from roamcast.node.core.overlay import Context
 from roamcast.node.tree.join import MAX_WALK
 from roamcast.node.tree.search import reconfiguration_path
 from roamcast.node.tree.state import TreeState

@@ -4,13 +4,13 @@ The degree is bounded: every broker has at most `max_degree - 1` children. A roo
 parent, and every leaf can take a child, so any two trees can merge without reversing parent pointers.
 """
 
-from roamcast.node import wire
-from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN, MAX_PROBES
-from roamcast.node.core.overlay import Context
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.fixed_tree.endpoint import RoutedEndpoint
 from roamcast.extensions.papers.fixed_tree.merge import Merge
 from roamcast.extensions.papers.fixed_tree.neighbors import RoutedNeighbors
 from roamcast.extensions.papers.fixed_tree.repair import Repair
+from roamcast.node.core.link.discovery.neighbor import JITTER_MARGIN, MAX_PROBES
+from roamcast.node.core.overlay import Context
 from roamcast.node.tree.join import Join
 from roamcast.node.tree.tree import RootedTree
 from roamcast.node.types import LinkId, NodeId, Peer, Route

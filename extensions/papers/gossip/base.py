@@ -8,16 +8,17 @@ import math
 from collections import deque
 from random import Random
 
-from roamcast.node import schema, wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.gossip.cache import Cache
+from roamcast.extensions.papers.gossip.digest import Digest, too_large
+from roamcast.extensions.papers.gossip.lost import Loss
+from roamcast.node import schema
 from roamcast.node.core.base.interfaces import LocalNode, SourceRouting
 from roamcast.node.core.base.selfishness import withholds
 from roamcast.node.core.routing.duplicates import RecoveredEvents, SeenEvents
 from roamcast.node.core.routing.recovery import Context, Recovery
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
-from roamcast.extensions.papers.gossip.cache import Cache
-from roamcast.extensions.papers.gossip.digest import Digest, too_large
-from roamcast.extensions.papers.gossip.lost import Loss
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Limit, Rate

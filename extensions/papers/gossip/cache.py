@@ -6,9 +6,9 @@ An event is served for `lifetime` from its publication, so that caches cannot re
 from collections.abc import Callable
 from typing import NamedTuple
 
+from roamcast.extensions.papers.gossip.counters import EventTag, tags_of
 from roamcast.node.core.base.event_cache import CachedEvent, EventCache
 from roamcast.node.filters import Attributes, Filter
-from roamcast.extensions.papers.gossip.counters import EventTag, tags_of
 from roamcast.node.types import EventId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, id_of

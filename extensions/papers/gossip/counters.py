@@ -11,7 +11,8 @@ Source: costa-epidemic-reliability, section 4.2. We add three rules:
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
-from roamcast.node import schema, wire
+from roamcast.extensions.papers import wire
+from roamcast.node import schema
 from roamcast.node.core.routing.duplicates import STALE_AFTER
 from roamcast.node.core.routing.recovery import Context
 from roamcast.node.environment import Timer

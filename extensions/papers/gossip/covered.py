@@ -14,7 +14,7 @@ from collections.abc import Callable
 from itertools import islice
 from typing import NamedTuple, cast
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.base.component import LinkHandlers
 from roamcast.node.core.routing.recovery import Context
 from roamcast.node.core.routing.table import FilterHash, batches, digest_of

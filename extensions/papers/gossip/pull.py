@@ -4,14 +4,20 @@ Source: costa-epidemic-reliability, section 4.2. A gap in a counter, seen in an 
 the lost buffer. The next gossip round requests them together (the paper's footnote 6).
 """
 
-from roamcast.node import wire
-from roamcast.node.core.routing.recovery import Context
-from roamcast.node.filters import Filter
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip.base import MAX_ROUTE, Gossip
-from roamcast.extensions.papers.gossip.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
+from roamcast.extensions.papers.gossip.counters import (
+    CounterAnnouncer,
+    CounterId,
+    CounterTable,
+    PublisherCounters,
+    tags_of,
+)
 from roamcast.extensions.papers.gossip.covered import CoveredPatterns
 from roamcast.extensions.papers.gossip.digest import pack, unpack
 from roamcast.extensions.papers.gossip.lost import Loss, LostBuffer
+from roamcast.node.core.routing.recovery import Context
+from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId, NodeId, Route, is_valid_route_record, route_index
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent

@@ -3,11 +3,11 @@
 Source: costa-epidemic-reliability, section 4.1 and figure 2.
 """
 
-from roamcast.node import wire
-from roamcast.node.core.routing.recovery import Context
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip.base import Gossip
 from roamcast.extensions.papers.gossip.digest import Digest, pack, select, unpack
 from roamcast.extensions.papers.gossip.lost import MAX_LOSSES, Loss
+from roamcast.node.core.routing.recovery import Context
 from roamcast.node.types import EventId, LinkId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, id_of

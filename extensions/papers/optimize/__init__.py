@@ -8,8 +8,10 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Protocol
 
-from roamcast.node.core.base.interfaces import Channels, Exchanger, LocalNode
+from roamcast.extensions.papers.exchange.interfaces import Exchanger
+from roamcast.node.core.base.interfaces import Channels, LocalNode
 from roamcast.node.core.routing.table import SubscriptionTable
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.types import LinkId, NodeId
 
 
@@ -33,3 +35,15 @@ class Context:
     exchanger: Exchanger
     costs: Costs
     table: SubscriptionTable
+
+
+def context_of(core: RoutingCore, exchanger: Exchanger, costs: Costs) -> Context:
+    """Return the collaborators of an optimizer that runs on a routing core."""
+    return Context(
+        endpoint=core.context.endpoint,
+        channels=core.interceptor.channels,
+        links=core.committed_links,
+        exchanger=exchanger,
+        costs=costs,
+        table=core.routing.table,
+    )

@@ -21,12 +21,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from roamcast.node import schema, wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.optimize import Context
 from roamcast.extensions.papers.optimize.optimizer import Optimizer
+from roamcast.extensions.papers.optimize.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
+from roamcast.node import schema
 from roamcast.node.core.routing.table import digest_of
 from roamcast.node.filters import Filter
-from roamcast.extensions.papers.optimize.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer

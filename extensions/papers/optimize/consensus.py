@@ -13,7 +13,7 @@ A request leaves no state behind, so one that is lost or dropped needs no timer.
 from collections.abc import Sequence
 from functools import partial
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.optimize import Context, heuristics
 from roamcast.extensions.papers.optimize.bloom import Cache, Sample
 from roamcast.extensions.papers.optimize.heuristics import Cycle, Heuristic

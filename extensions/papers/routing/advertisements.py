@@ -10,7 +10,7 @@ The thesis loses the events published before the pulled subscriptions arrive. He
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.base.interfaces import PUBLISHERS, Digest
 from roamcast.node.core.routing.channel_adapter import ChannelAdapter
 from roamcast.node.core.routing.damage import Damage, Entries
@@ -119,9 +119,9 @@ class AdvertisementForwarding(SubscriptionForwarding):
         handlers = self.link_handlers
         self.link_handlers = {
             wire.Adv: lambda link, message: self.handle_sub(link, message.filters, None),
-            wire.Unadv: handlers[wire.Unsub],
-            wire.AdvResync: handlers[wire.Resync],
-            wire.AdvSnapshot: handlers[wire.Snapshot],
+            wire.Unadv: lambda link, message: handlers[wire.Unsub](link, wire.Unsub(*message)),
+            wire.AdvResync: lambda link, message: handlers[wire.Resync](link, wire.Resync(*message)),
+            wire.AdvSnapshot: lambda link, message: handlers[wire.Snapshot](link, wire.Snapshot(*message)),
         }
 
     def add_entry(self, hop: Hop, subscription: Filter, since: float | None = None) -> bool:

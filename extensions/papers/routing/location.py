@@ -11,7 +11,7 @@ it now intersects, as an advertisement does. Backfill supplies the events that w
 import math
 from collections.abc import Iterable, Sequence
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.routing.overrides import AllFilters
 from roamcast.node.core.routing.propagation import MAX_SINCE
 from roamcast.node.core.routing.strategy import Context
@@ -38,6 +38,7 @@ class LocationForwarding(SubscriptionForwarding):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
+        self.announces_unchanged = False
         self._margin = ctx.endpoint.config.location_margin
         self.locations: dict[LinkId, Rectangle | None] = {}
         self._announced_boxes: dict[LinkId, Rectangle | None] = {}

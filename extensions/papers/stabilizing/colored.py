@@ -10,11 +10,11 @@ from dataclasses import replace
 from functools import partial
 from typing import cast
 
-from roamcast.node import wire
-from roamcast.node.config import NodeConfig
-from roamcast.node.core.base import capacity
-from roamcast.node.core.base.interfaces import COLORS, LocalNode
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.colored_tree.coloring import COLORS
 from roamcast.extensions.papers.colored_tree.tree import ColoredTree
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.base.interfaces import LocalNode
 from roamcast.node.core.routing.channel_adapter import ChannelAdapter
 from roamcast.node.core.routing.damage import Damage, Entries
 from roamcast.node.core.routing.strategy import Context
@@ -25,6 +25,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, key_of, record_fields, size_of
 
+EARLY_CONTROL_BYTES = 256 << 10  # encoded messages that wait for the tree's next RECOLOR
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 
 
@@ -189,11 +190,11 @@ class ColoredRouting(TreeStrategy):
         in_a_tree = any(link in table.inner.links for table in self.tables)
         if in_a_tree or link not in self.links:
             self._apply(link, message)
-        elif self._early_bytes < capacity.EARLY_CONTROL_BYTES:
+        elif self._early_bytes < EARLY_CONTROL_BYTES:
             self._early.append((link, message))
             self._early_bytes += len(wire.encode_message(message))
         else:
-            self._endpoint.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
+            self._endpoint.limiter.limit_reached("early_control_bytes", EARLY_CONTROL_BYTES, f"link {link}")
 
     def _apply(self, link: LinkId, message: wire.ForTable) -> None:
         table = self._table(message.tag, link)

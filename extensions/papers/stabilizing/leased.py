@@ -8,6 +8,9 @@ clock. An expired entry is withdrawn from the neighbors like any other.
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 
+from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
+from roamcast.extensions.papers.stabilizing.leases import Leases
+from roamcast.extensions.papers.stabilizing.renewals import CoveringRenewals, Renewals
 from roamcast.node import wire
 from roamcast.node.core.base.capacity import FilterQuota
 from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters, send_changes
@@ -18,9 +21,6 @@ from roamcast.node.core.routing.propagation import PropagatingStrategy
 from roamcast.node.core.routing.strategy import Context
 from roamcast.node.core.routing.table import FilterHash, Hop
 from roamcast.node.filters import Filter
-from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
-from roamcast.extensions.papers.stabilizing.leases import Leases
-from roamcast.extensions.papers.stabilizing.renewals import CoveringRenewals, Renewals
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import SLICE_INTERVAL, Lane

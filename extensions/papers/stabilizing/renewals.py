@@ -11,13 +11,13 @@ The wildcard replaces filters beyond the link's capacity. It is a lease like any
 
 from collections.abc import Collection, Iterable
 
+from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
+from roamcast.extensions.papers.stabilizing.leases import Leases
 from roamcast.node.core.base.interfaces import LocalNode
 from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.core.routing.table import FilterHash
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import MAX_CHOICES
-from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
-from roamcast.extensions.papers.stabilizing.leases import Leases
 from roamcast.node.types import LinkId
 
 

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
+from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.channel_adapter import ChannelAdapter
 from roamcast.node.core.routing.damage import Damage, Entries
-from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.overrides import AllFilters
 from roamcast.node.core.routing.propagation import PropagatingStrategy
 from roamcast.node.core.routing.strategy import Context

@@ -31,7 +31,6 @@ TABLE_ENTRIES = 65536  # (hop, filter) pairs, likewise
 ANNOUNCED_FILTERS = FilterLimit(32768, 65536, 2 << 20)  # on all links together
 LINK_FILTERS: FilterLimit = FilterLimit(4096, 12288, 192 << 10)  # announced on one link
 PENDING_CHANGES = 256  # jobs per link; one pass over the whole table replaces any further ones
-EARLY_CONTROL_BYTES = 256 << 10  # encoded messages that wait for the colored tree's next RECOLOR
 
 # Local programs and roaming devices
 CLIENTS = 256

@@ -40,10 +40,14 @@ class Component:
         """Called when a two-way neighbor is lost. `reason` is silent, one_way, restarted or channel."""
 
     def link_gained(self, link: LinkId) -> None:
-        """Called when the routing has a new tree link, from a repair, a merge or a planned exchange."""
+        """Called when the routing has a new tree link, from a repair or a merge, or in place of a working one."""
 
     def link_lost(self, link: LinkId) -> None:
         """Called when a tree link has broken."""
+
+    def claims_failed_link(self, link: LinkId) -> bool:
+        """Called when a channel has failed. Return True if it is this component's, and so no concern of the tree."""
+        return False
 
     def tree_changed(self) -> None:
         """Called when this node's parent, depth or leader has changed."""

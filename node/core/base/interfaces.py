@@ -228,18 +228,6 @@ class TreeView(Protocol):
     def status(self) -> TreeStatus: ...
 
 
-COLORS = 3
-
-
-class Coloring(NamedTuple):
-    """The three trees of extensions/papers/colored_tree/tree.py at one broker."""
-
-    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees are reset
-    color: int  # of the new tree
-    links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
-    exchanged: bool  # somewhere, the current tree differs from the old one
-
-
 class Router(Protocol):
     """The routing, as clients see it; `client` names a local client or a device's session."""
 
@@ -249,22 +237,6 @@ class Router(Protocol):
         """Withdraw several filters in one pass."""
 
     def publish(self, event: wire.Event) -> None: ...
-
-
-class Exchanger(Protocol):
-    """The planned exchange of one tree link by another (exchange/)."""
-
-    @property
-    def busy(self) -> bool:
-        """Whether this node is locked for an exchange, or waits to retry its own."""
-
-    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
-        """Link this node, `cycle[0]`, to `cycle[-1]`, and remove the link between `cycle[old]` and `cycle[old + 1]`.
-
-        `cycle` is the tree path, of 3 to 128 nodes. `done` is called once, and never from within this call, with one
-        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is not a path of the tree);
-        refused (by the tree); link_lost, timeout or overflow (the exchange fell back).
-        """
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
@@ -366,19 +338,6 @@ class LinkListener(ChannelOwner, Protocol):
 class SourceRouteListener(Protocol):
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message relayed along `route` has reached this node, its destination."""
-
-
-class ExchangeListener(Protocol):
-    """Receives planned link changes. The exchange updates channels and routing itself, without a reconciler."""
-
-    def retired(self, link: LinkId) -> None:
-        """The old link has left the tree."""
-
-    def adopted(self, link: LinkId) -> None:
-        """The new link has joined the tree."""
-
-    def link_message(self, link: LinkId, message: wire.Message) -> None:
-        """Handle a message of the tree that came over the new link before it was adopted here."""
 
 
 class TreeListener(Protocol):

@@ -98,6 +98,9 @@ class Layer(Component):
         """Return the time that counts for the delivery of a late event."""
         return published_at
 
+    def delivering(self, event: AnyEvent, published_at: float | None) -> None:
+        """Called at a broker for each client to which the routing brings an event."""
+
     def is_new_for(self, hop: str, event: AnyEvent) -> bool | None:
         """Return whether a client is to get an event, or None to leave that to its duplicate filter."""
         return None
@@ -114,6 +117,14 @@ class Layer(Component):
 
     def admitted(self) -> None:
         """Called at a device when its broker serves it, before its waiting publications leave."""
+
+    # ---- a planned stop
+    def begin_stop(self) -> None:
+        """Called when a broker begins a planned stop."""
+
+    def hand_over_links(self) -> bool:
+        """Continue to take the stopping broker out of the tree. Return whether the layer can do no more."""
+        return True
 
 
 class Layers:

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, EnvironmentWrapper, Timer
+from roamcast.node.schema.config import builtin_keys
 
 # These fields of records are durations, which are converted to real seconds.
 DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay", "max_delay")
@@ -17,17 +18,8 @@ DURATION_FIELDS = ("seconds", "queued_seconds", "detached_seconds", "mean_delay"
 def scaled_config(config: NodeConfig) -> NodeConfig:
     """Convert the settings that are given in real time to the node's clock."""
     scale = config.time_scale
-    return replace(
-        config,
-        base_rate=config.base_rate * scale,
-        data_rate=config.data_rate * scale,
-        traffic_interval=config.traffic_interval / scale,
-        # The bounds of self-stabilization are stated in these four.
-        lease=config.lease / scale,
-        refresh=config.refresh / scale,
-        hop_delay_min=config.hop_delay_min / scale,
-        hop_delay_max=config.hop_delay_max / scale,
-    )
+    durations = {name: getattr(config, name) / scale for name, key in builtin_keys().items() if key.real_time}
+    return replace(config, base_rate=config.base_rate * scale, data_rate=config.data_rate * scale, **durations)
 
 
 class ScaledEnvironment(EnvironmentWrapper):

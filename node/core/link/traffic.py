@@ -8,7 +8,7 @@ from bisect import insort
 from operator import attrgetter
 from typing import Final
 
-from roamcast.node import wire
+from roamcast.node import schema, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
 from roamcast.node.schema.record_values import counted_type
@@ -18,38 +18,7 @@ from roamcast.node.wire.messages import Beat, StrategyControl  # compiled code l
 # This many classes of a strategy's messages are counted apart. Further names count together, because any sender can
 # invent some.
 MAX_CLASSES: Final = 64
-# These messages count as the message that they carry.
-_ENVELOPES: Final = {
-    wire.Data,
-    wire.Once,
-    wire.Relay,
-    wire.Routed,
-    wire.Owned,
-    wire.ForTable,
-    wire.Gray,
-    wire.InColor,
-    wire.StopFlood,
-}
-# These messages carry events, although they are outside the family "events".
-_EVENT_CARRIERS: Final = {
-    wire.Late,
-    wire.GossipAnswer,
-    wire.RoutedFragment,
-    wire.Publish,
-    wire.HandOut,
-    wire.Handed,
-    wire.LogReply,
-}
-# These fields hold filters or their hashes. The papers weigh a message by its number of filters.
-_FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
-    **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
-    **dict.fromkeys((wire.Adv, wire.Unadv, wire.AdvSnapshot), ("filters",)),
-    **dict.fromkeys((wire.Want, wire.Unwant, wire.Zone, wire.Patterns), ("filters",)),
-    wire.Session: ("filters",),
-    wire.Rec: ("add", "remove"),
-    wire.Dreq: ("zone", "known"),
-    wire.Prep: ("zone",),
-}
+_ENVELOPES: Final = wire.having("envelope")
 
 
 class _TypeCounter:
@@ -57,8 +26,9 @@ class _TypeCounter:
 
     def __init__(self, kind: type[wire.Message], name: str = "") -> None:
         self.name = name or kind.name
-        self.carries_event = kind.family == "events" or kind in _EVENT_CARRIERS
-        self.filter_fields = _FILTERS.get(kind, ())
+        table = schema.messages()[kind.name]
+        self.carries_event = kind.family == "events" or "carries_events" in table.traits
+        self.filter_fields = table.filters
         self.messages = self.size = self.filters = 0
 
 

@@ -14,7 +14,6 @@ from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import SeenSet
 
-TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
 REPAIR_WINDOW = 6.0  # s; the longest outage assumed before a repair: a weak or busy link stalls long before it closes
 SINCE_UNIT = 0.01  # s, the unit of `since` in messages
@@ -28,8 +27,7 @@ class PropagatingStrategy(TreeStrategy):
     def __init__(self, ctx: Context, window: float) -> None:
         super().__init__(ctx)
         self._window = window
-        config = ctx.endpoint.config
-        tables = TABLES.get(config.base_strategy, 1) * (2 if "advertised" in config.features() else 1)
+        tables = ctx.endpoint.config.table_count()
         self.table.share_capacity(tables)
         self._announced_quota = capacity.FilterQuota(capacity.ANNOUNCED_FILTERS.divided(tables))
         self._has_room = ctx.has_room

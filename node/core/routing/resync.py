@@ -159,7 +159,7 @@ class Resync:
             state.ahead = state.position, self._env.now()
         return self._env.now() - state.ahead[1] < POSITION_TIMEOUT
 
-    def request_received(self, link: LinkId, message: wire.Resync | wire.AdvResync) -> None:
+    def request_received(self, link: LinkId, message: wire.Resync) -> None:
         """Answer RESYNC with a snapshot, unless the request is outdated."""
         announced = self._routing.links.get(link)
         if announced is None or self._channels.acknowledged_position(link) < self._state(link).sent:
@@ -186,7 +186,7 @@ class Resync:
         self._state(link).sent = self._channels.sent_position(link)
         self._routing.note_sent(link)
 
-    def snapshot_received(self, link: LinkId, message: wire.Snapshot | wire.AdvSnapshot) -> None:
+    def snapshot_received(self, link: LinkId, message: wire.Snapshot) -> None:
         if link not in self._routing.links:
             self._endpoint.dropped("dead_link")
             return

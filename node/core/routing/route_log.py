@@ -13,8 +13,7 @@ MAX_ENTRIES = 256  # in one record, which keeps its line short
 
 def is_replayable(config: NodeConfig) -> bool:
     """Return whether each link's correct entries are simply the filters of all clients behind it."""
-    features = config.features()
-    return "tables" in features and not config.location_tables and "advertised" not in features
+    return "tables" in config.features() and config.strategy_replacement() is None
 
 
 class RouteLog:

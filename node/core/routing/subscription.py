@@ -44,6 +44,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         config = config or ctx.endpoint.config
         super().__init__(ctx, config.backfill_window)
         forwarding = config.forwarding
+        self.announces_unchanged = forwarding == "identity"  # so that a filter's hash leads to its subscribers
         self._covering = forwarding in ("covering", "merging")
         self._merging = forwarding == "merging"
         if self._covering:
@@ -205,7 +206,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         """Return whether the link has assumed entries that its peer does not know yet."""
         return link in self.overrides.assumed
 
-    # ---- the steps of a planned exchange (extensions/papers/exchange/participant.py)
+    # ---- the steps of a link that is replaced while it works
     def add_planned_link(self, link: LinkId) -> None:
         """Like `add_link`, but without backfill, because the peer has missed nothing."""
         self._open(link, None)
@@ -288,7 +289,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         self.flush()
         self.backfill(link, filters, since)
 
-    def _unsub_received(self, link: LinkId, message: wire.Unsub | wire.Unadv) -> None:
+    def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return

@@ -111,7 +111,7 @@ class UdpTransport:
         self._addresses: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._queue: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, str] = {}  # the source addresses of own broadcasts, by the datagrams' hashes
-        self._makes_before_break = settings.config.make_before_break == "on"
+        self._makes_before_break = getattr(settings.config, "make_before_break", "off") == "on"  # of an extension
         uses_signals = "signals" in settings.config.features() and has_signal_per_station(self.interface)
         self._signals = (
             SignalMonitor(self._resolve, enter_namespace) if uses_signals or self._makes_before_break else None

@@ -32,7 +32,6 @@ from typing import Protocol, TextIO
 from roamcast.node import __version__, wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys, as_json
 from roamcast.node.core.link.endpoint import Decode
@@ -45,6 +44,7 @@ from roamcast.node.host.files import truncate_partial_line
 from roamcast.node.host.recording.journal_storage import JournaledStorage
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
+from roamcast.node.layers.faults import Injection
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest

@@ -14,7 +14,6 @@ from roamcast.errors import RoamcastError
 from roamcast.node import __version__
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import from_json
 from roamcast.node.core.routing.local_clients import RequestError
@@ -25,6 +24,7 @@ from roamcast.node.host.control.protocol import decode_bytes
 from roamcast.node.host.recording.journal import FORMAT, code_digest, key_fingerprint
 from roamcast.node.host.recording.journal_storage import MissingResultError, ReplayStorage
 from roamcast.node.layers.durable.program import Claim
+from roamcast.node.layers.faults import Injection
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
 from roamcast.node.types import Address, NodeId, SendFailure

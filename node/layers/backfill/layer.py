@@ -36,8 +36,7 @@ class Backfill(Layer):
         self.link_handlers = {wire.EventRequest: self._sender.request_received}
         self._plain_routing: SubscriptionForwarding | None = None
         self._receiver: Receiver | None = None
-        is_plain = config.forwarding == "identity" and not config.is_active("location_tables")
-        if is_plain and isinstance(routing, SubscriptionForwarding):
+        if isinstance(routing, SubscriptionForwarding) and routing.announces_unchanged:
             self._plain_routing = routing
             self._receiver = Receiver(ctx, routing, self._sender)
             self.link_handlers[wire.BackfillOffer] = self._receiver.offer_received

@@ -1,20 +1,20 @@
 """A planned stop: the broker drains its sessions and links, and goes on forwarding meanwhile. Times are real seconds.
 
 1. The attached devices move to other brokers, while the tree is still unchanged (drain_sessions.py).
-2. The tree links are exchanged until the broker is a leaf (drain_links.py).
+2. The layers that can do so hand the tree links over, until the broker is a leaf. Otherwise its neighbors repair.
 3. A neighbor adopts the remaining sessions.
 4. The broker waits until its neighbors have acknowledged all messages, and durable subscribers have fetched its last
    events.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from roamcast.node.core.base.interfaces import Neighborhood
+from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.reliable.channels import ChannelManager
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.environment import Runtime
 from roamcast.node.layers.durable.participant import DurableParticipant
-from roamcast.extensions.papers.exchange.drain_links import LinkDrain
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
 
 DEADLINE = 5.0  # Seconds after which the broker stops in any case: half of its systemd unit's timeout.
@@ -26,7 +26,7 @@ POLL_INTERVAL = 0.01  # Seconds between two checks of the progress.
 
 
 class PlannedStop:
-    """Runs the steps, and then calls `done` as the last action of an input. Without `links`, step 2 is skipped."""
+    """Runs the steps, and then calls `done` as the last action of an input."""
 
     def __init__(
         self,
@@ -35,7 +35,7 @@ class PlannedStop:
         channels: ChannelManager,
         routing: Strategy,
         sessions: SessionDrain,
-        links: LinkDrain | None,
+        layers: Iterable[Layer],
         durable: DurableParticipant,
         done: Callable[[], object],
     ) -> None:
@@ -43,7 +43,7 @@ class PlannedStop:
         self._channels = channels
         self._routing = routing
         self._sessions = sessions
-        self._links = links
+        self._layers = list(layers)
         self._durable = durable
         self._done = done
         self._started_at = env.now()
@@ -52,8 +52,8 @@ class PlannedStop:
     def start(self) -> None:
         self._durable.prepare_stop()
         self._sessions.begin()
-        if self._links is not None:
-            self._links.begin()
+        for layer in self._layers:
+            layer.begin_stop()
         self._poll()
 
     def _poll(self) -> None:
@@ -72,7 +72,7 @@ class PlannedStop:
         """Continue steps 1 to 3, and return whether they are complete."""
         if elapsed < MOVE_DEADLINE and not self._sessions.have_devices_moved():
             return False
-        links_done = self._links is None or self._links.advance()
+        links_done = all(layer.hand_over_links() for layer in self._layers)
         if elapsed < LINK_DEADLINE and not links_done:
             return False
         return self._sessions.transfer() and links_done

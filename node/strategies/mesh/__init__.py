@@ -7,5 +7,4 @@ relays                              the selection of multipoint relays
 two_hop, node_set                   which neighbors a broadcast has reached, and sets of nodes in messages
 mpl                                 pruned flooding with repair by the neighbors
 shortest_path                       unicasts to the subscribers, or `mpl`; the default node's routing without a tree
-structureless, semi_probabilistic   content-based routing, which uses only the interface for plug-ins
 """

@@ -11,8 +11,8 @@ from roamcast.analysis.io import records, run
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
 from roamcast.extensions.deployment import logs
-from roamcast.node import schema
 from roamcast.extensions.papers.optimize.consensus import MAX_ESTIMATE
+from roamcast.node import schema
 from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.support.rundirs import Log
 

@@ -11,9 +11,9 @@ from roamcast.analysis.quality.records import check_lines
 from roamcast.emulation import records
 from roamcast.extensions.deployment.collect import collect
 from roamcast.extensions.deployment.logs import scan
+from roamcast.extensions.papers.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
-from roamcast.extensions.papers.exchange.participant import FALLBACKS, REFUSALS
 from roamcast.node.host.recording.logs import FieldRecordLog, rotated_files
 from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 from tests.analysis.support.ingest import ingest_text

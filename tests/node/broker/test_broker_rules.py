@@ -5,17 +5,19 @@ from unittest.mock import Mock, call
 
 import pytest
 
+from roamcast.extensions.papers.optimize.optimizer import Optimizer
 from roamcast.node import wire
-from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.congestion import LOAD_INTERVAL
 from roamcast.node.core.link.fallback import GRAY_ZONE_BEACONS
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.geometry import Position
+from roamcast.node.layers.faults import Injection
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld, subscriber
+from tests.node.support.components import component
 from tests.node.support.lossy_air import event
 from tests.node.support.roaming_world import APP, World
 
@@ -170,10 +172,11 @@ def test_only_a_fresh_event_shows_that_the_diameter_is_exceeded():
 
 
 def test_the_optimizer_hears_of_each_delivery():
-    _, broker = subscriber()
-    broker.optimizer = Mock()
+    _, broker = subscriber(optimize="ci")
+    optimizer = component(broker, Optimizer)
+    optimizer.consumed = Mock()
     broker.deliver("c", event(7))
-    broker.optimizer.consumed.assert_called_once_with((1, 1, 7))
+    optimizer.consumed.assert_called_once_with((1, 1, 7))
 
 
 def test_injected_faults_hit_later_links_and_messages_and_the_table_stays_watched():

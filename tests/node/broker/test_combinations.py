@@ -7,7 +7,7 @@ from itertools import product
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import covers, overlaps, parse
 from roamcast.node.schema import config

@@ -4,10 +4,13 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.coordinator import Exchange
+from roamcast.extensions.papers.optimize import context_of
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId
 from tests.node.support.client_world import ClientWorld
+from tests.node.support.components import component
 from tests.node.support.lossy_air import event
 
 OLD = LinkId(0, 1, 7)
@@ -26,10 +29,9 @@ def core(world):
 
 @pytest.fixture
 def calls(core):
-    """Replace the reconciler and the exchange, add a component, and log the calls of all three in order."""
+    """Replace the reconciler, add a component, and log the calls of both in order."""
     calls = Mock()
     core.reconciler = calls.reconciler
-    core.exchange = calls.exchange
     core.components.append(calls.component)
     return calls.mock_calls
 
@@ -45,9 +47,10 @@ def calls(core):
     ],
 )
 def test_the_settings_select_the_strategy_and_the_reconciler(config, routing, reconciler):
-    core = ClientWorld(1, **config).brokers[0].core
+    broker = ClientWorld(1, **config).brokers[0]
+    core = broker.core
     assert (type(core.routing).__name__, type(core.reconciler).__name__) == (routing, reconciler)
-    assert (core.exchange is not None) == (routing in ("AdaptiveForwarding", "SubscriptionForwarding"))
+    assert (component(broker, Exchange) is not None) == (routing in ("AdaptiveForwarding", "SubscriptionForwarding"))
 
 
 @pytest.mark.parametrize(
@@ -72,7 +75,7 @@ def test_a_lost_link_is_recorded_before_its_dropped_events_and_reconciled_once_c
     links.send([OLD], event(1))
     core.reconciler.lost.side_effect = lambda link: world.envs[0].record("reconciled")
     core.lost(OLD, "silent")
-    assert calls == [call.reconciler.lost(OLD), call.exchange.lost(OLD), call.component.link_lost(OLD)]
+    assert calls == [call.reconciler.lost(OLD), call.component.link_lost(OLD)]
     assert [record["kind"] for record in world.records[-3:]] == ["link_lost", "event_dropped", "reconciled"]
 
 
@@ -103,9 +106,9 @@ def test_the_end_of_a_repair_reaches_the_records_the_reconciler_and_at_the_new_l
 
 
 @pytest.mark.parametrize("exchanging", [False, True])
-def test_a_failed_channel_concerns_the_tree_unless_an_exchange_owns_it(core, exchanging):
+def test_a_failed_channel_concerns_the_tree_unless_an_exchange_owns_it(world, core, exchanging):
     core.tree.open_link(OLD, parent=False)
-    core.exchange.link_failed = lambda link: exchanging
+    component(world.brokers[0], Exchange).claims_failed_link = lambda link: exchanging
     core.link_failed(OLD, "reset")
     assert (OLD in core.tree_links()) == exchanging
 
@@ -153,11 +156,11 @@ def test_the_record_of_a_replacement_names_each_link_in_its_own_field(world, cor
     [({}, "fifo"), ({"make_before_break": "on"}, "none"), ({"make_before_break": "on", "order": "causal"}, "causal")],
 )
 def test_the_exchanges_of_a_planned_stop_keep_fifo_order_unless_the_setting_applies(config, order):
-    assert ClientWorld(1, **config).brokers[0].core.exchange._ctx.order == order
+    assert component(ClientWorld(1, **config).brokers[0], Exchange)._ctx.order == order
 
 
 def test_an_optimizer_sees_the_links_that_repairs_and_exchanges_have_left(core, calls):
-    links = core.optimizer_context(costs=None).links
+    links = context_of(core, exchanger=None, costs=None).links
     core.gained(OLD)
     core.adopted(NEW)
     assert list(links) == [OLD, NEW]

@@ -1,7 +1,5 @@
 """The comparison of settings at node 0, one message at a time."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from roamcast.node import wire
@@ -14,10 +12,9 @@ COLORED = {"tree": "colored", "strategy": "colored", "diameter": 3, "lease": 2.5
 
 
 class Checker(IdealChannels):
-    def __init__(self, check_diameter=True, **config):
+    def __init__(self, **config):
         super().__init__(**config)
-        self.depth = 0
-        self.check = SettingsCheck(self, self, SimpleNamespace(status=lambda: self), check_diameter)
+        self.check = SettingsCheck(self, self)
 
     def differences(self):
         return self.recorded("settings_differ", "neighbor", "key", "ours", "theirs")
@@ -61,11 +58,3 @@ def test_an_adaptive_node_handles_only_the_flooded_events_that_have_its_header()
     for header in (b"h", b""):
         handlers[wire.StrategyEvent](Peer(4, 1), wire.StrategyEvent(header, 0, event(1)))
     assert (seen, node.drops) == (["handled", "unhandled"], ["misplaced"])
-
-
-@pytest.mark.parametrize(("check_diameter", "recorded"), [(True, [(4,), (6,)]), (False, [])])
-def test_each_new_longest_path_beyond_the_diameter_is_recorded(check_diameter, recorded):
-    node = Checker(check_diameter, strategy="leased", diameter=3)
-    for node.depth in (3, 4, 4, 6, 5):
-        node.check.tree_changed()
-    assert node.recorded("diameter_exceeded", "hops") == recorded

@@ -1,8 +1,8 @@
 """Faults that an experiment injects into host 1 of two. Times are in seconds."""
 
 from roamcast.node import wire
-from roamcast.node.layers.faults import REJOIN_WINDOW, Injection, Injector, save_table
 from roamcast.node.filters import parse
+from roamcast.node.layers.faults import REJOIN_WINDOW, Injection, Injector, save_table
 from roamcast.node.types import LinkId
 from tests.node.support.client_world import ClientWorld
 

@@ -6,7 +6,8 @@ from collections import Counter, defaultdict
 import cbor2
 import pytest
 
-from roamcast.node import schema, wire
+from roamcast.extensions.papers import wire
+from roamcast.node import schema
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.auth import signing
 from roamcast.node.core.link.auth.keys import Key, Keyring

@@ -3,10 +3,10 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.tree import discovery
-from roamcast.node.tree.state import TreeState
 from roamcast.node.repair import Candidate, maodv
 from roamcast.node.repair.etx import BUSY_BACKOFF, EtxRepair
+from roamcast.node.tree import discovery
+from roamcast.node.tree.state import TreeState
 from roamcast.node.types import Peer
 from tests.node.support.overlay.lone_tree import CHILD, HIGH, LEADER, LOCAL, PARENT, LoneTree
 

@@ -11,9 +11,9 @@ from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.reliable.channel import MIN_TRIES
-from roamcast.node.tree.discovery import MAX_REQUEST_ROUTE
 from roamcast.node.host import settings
 from roamcast.node.schema import config, config_warnings, secret
+from roamcast.node.tree.discovery import MAX_REQUEST_ROUTE
 from tests.node.support.radio_world import RadioWorld
 
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.filters import parse
 from roamcast.node.types import Peer
 from tests.node.security.network import RECOVERY_TIME, SECRET, hello, scatter, warmed_up

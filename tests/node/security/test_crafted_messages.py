@@ -2,11 +2,13 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.coordinator import Exchange
 from roamcast.extensions.papers.exchange.participant import Phase
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import parse
 from roamcast.node.types import LinkId
+from tests.node.support.components import component
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
 
@@ -95,12 +97,12 @@ def test_largest_sub_during_an_exchange():
     world.link(0, 3)
     world.run(4)
     world.brokers[2].core.link_filters.insert(0, lambda link, message: type(message) is wire.Begin)  # discards BEGIN
-    world.brokers[0].core.exchange.exchange((0, 1, 2, 3), 1)
+    component(world.brokers[0], Exchange).exchange((0, 1, 2, 3), 1)
     world.run(0.1)
-    assert world.brokers[1].core.exchange.participant.phase is Phase.RELAYED
+    assert component(world.brokers[1], Exchange).participant.phase is Phase.RELAYED
     send_on_link(world, 2, 1, largest_message(lambda filters: wire.Sub(filters, None)))
     world.run(10)
-    assert not world.brokers[1].core.exchange.busy
+    assert not component(world.brokers[1], Exchange).busy
     assert not world.of_kind("link_lost")
     assert drops(world, "oversize") == 1
 

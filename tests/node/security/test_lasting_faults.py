@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from roamcast.node.filters import parse

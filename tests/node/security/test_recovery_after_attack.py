@@ -6,7 +6,7 @@ number. A single step in an idle network is often the harder case, because no la
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.filters import parse
 from roamcast.node.types import LinkId, Peer
 from tests.node.security.network import MAX_U32, RECOVERY_TIME, SECRET, hello, scatter, warmed_up

@@ -2,11 +2,11 @@
 
 import pytest
 
+from roamcast.extensions.papers.routing.structureless import Header
 from roamcast.node import wire
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.strategies.mesh import node_set
-from roamcast.extensions.papers.routing.structureless import Header
 from tests.node.support.client_world import ClientWorld
 from tests.node.support.strategies.mesh_node import MeshNode
 from tests.node.support.strategies.mesh_world import MeshWorld

@@ -3,7 +3,7 @@
 from collections import Counter
 from itertools import count
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
 

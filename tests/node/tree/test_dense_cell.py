@@ -7,6 +7,7 @@ import pytest
 
 from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.node import wire
+from roamcast.node.repair.etx import BUSY_BACKOFF
 from roamcast.node.tree.dense_cell import (
     BACKOFF_SLOT,
     DENSE_CELL,
@@ -16,7 +17,6 @@ from roamcast.node.tree.dense_cell import (
     suppresses_reply,
 )
 from roamcast.node.tree.state import TreeState
-from roamcast.node.repair.etx import BUSY_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 from tests.support.inputs.crowded_cell import cell, settling

@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.link.congestion import MAX_SLOWDOWN
+from roamcast.node.repair import Candidate
 from roamcast.node.tree.join import HOPS_PER_TIMEOUT, MAX_WALK
 from roamcast.node.tree.merge import (
     DEPTH_LIMIT,
@@ -14,7 +15,6 @@ from roamcast.node.tree.merge import (
     OFFERS_PER_WINDOW,
     Offer,
 )
-from roamcast.node.repair import Candidate
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.overlay.maodv_world import LINE, converged
 

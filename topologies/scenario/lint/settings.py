@@ -63,13 +63,14 @@ def _node_conflicts(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
         yield "carry_lifetime", message, "raise the value, or shorten the deadline"
     if scenario.mininet:  # wmediumd models the signal
         return
+    makes_before_break = getattr(node, "make_before_break", "off") != "off"  # keys of an extension may be missing
     if isinstance(radio, LogDistanceRadio):
-        if node.make_before_break != "off" and node.weak_signal <= radio.unicast_sensitivity:
+        if makes_before_break and node.weak_signal <= radio.unicast_sensitivity:
             message = f"links break at {radio.unicast_sensitivity:g} dBm, before their signal counts as weak"
             yield "weak_signal", message, f"use about {radio.unicast_sensitivity + 3:g}"
         return
     hint = 'use radio.model = "log_distance"'
-    if node.make_before_break != "off":
+    if makes_before_break:
         yield "make_before_break", "unit-disk links do not fade, so no break is predicted", hint
-    if node.optimize == "mst" and not radio.loss and scenario.link_table() is None:
+    if getattr(node, "optimize", "none") == "mst" and not radio.loss and scenario.link_table() is None:
         yield "optimize", 'lossless unit-disk links all cost the same, so "mst" finds no better tree', hint

@@ -13,8 +13,8 @@ from collections.abc import Callable
 from heapq import heappop, heappush
 from typing import Any
 
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments.overlay.sizes import SINGLE, numbers, patterns
-from roamcast.node import wire
 from roamcast.node.core.base.component import LinkHandlers
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import LinkId

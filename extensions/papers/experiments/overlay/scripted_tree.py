@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
 
+from roamcast.extensions.papers.exchange.interfaces import Plan
 from roamcast.node.core.base.interfaces import TreeListener, TreeStatus
-from roamcast.node.core.overlay import Plan
 from roamcast.node.core.overlay.tree import Tree
 from roamcast.node.types import LinkId, NodeId
 

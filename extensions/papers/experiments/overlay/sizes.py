@@ -8,7 +8,7 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A and Table II: a message's
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 
 # The index of each message's patterns, and the messages that the paper sends once per pattern.
 PATTERNS = {wire.Sub: 0, wire.Unsub: 0, wire.SubFlush: 0, wire.Snapshot: 2, wire.Rec: 1, wire.InformedActivate: 3}

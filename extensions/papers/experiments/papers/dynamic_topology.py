@@ -10,13 +10,13 @@ from itertools import pairwise
 from typing import Any
 
 from roamcast.analysis.report.line_styles import PROTOCOLS as STYLES
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.extensions.papers.experiments.overlay import Parameters
 from roamcast.extensions.papers.experiments.papers import reconfiguration_cost as cost
 from roamcast.extensions.papers.experiments.points import Sample, mean, ratio, reduction, total
 from roamcast.extensions.papers.experiments.runs import Quantity, Runs
 from roamcast.extensions.papers.experiments.verdicts import NEVER, Condition, about, above, below, each
-from roamcast.experiments.studies.engine import Params, Result
 
 DEFERRED = ("timed", "notified")
 CONFINED = ("informed", "path")  # to the reconfiguration path

@@ -5,11 +5,11 @@ Both summarize an evaluation whose text we did not have, so all parameters are o
 
 from functools import partial
 
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation, Table
 from roamcast.extensions.papers.experiments.points import Sample, mean, ratio
 from roamcast.extensions.papers.experiments.runs import Quantity, Runs
 from roamcast.extensions.papers.experiments.verdicts import Condition, above, below, each, within
-from roamcast.experiments.studies.engine import Params, Result
 
 ALIKE = 5.0  # Two deliveries count as alike within this many percentage points.
 OURS = "our variant: combined pull with COUNTERS"

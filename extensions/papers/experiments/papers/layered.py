@@ -7,12 +7,12 @@ from operator import itemgetter
 
 import numpy as np
 
+from roamcast.experiments.studies.engine import Params
 from roamcast.extensions.papers.experiments.evaluation import Claim, Evaluation
 from roamcast.extensions.papers.experiments.points import Sample, total
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.thesis.layered import DAMAGE, LONGEST
 from roamcast.extensions.papers.experiments.verdicts import NEVER, Condition, each
-from roamcast.experiments.studies.engine import Params
 
 
 def count(runs: Runs, name: str, *settings: Params) -> Sample:

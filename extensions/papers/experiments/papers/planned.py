@@ -10,12 +10,12 @@ from functools import partial
 
 import numpy as np
 
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.extensions.papers.experiments.points import Point, Sample, ratio, reduction, total
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.thesis.exchanges import SHARES
 from roamcast.extensions.papers.experiments.verdicts import NEVER, Condition, above, each
-from roamcast.experiments.studies.engine import Params, Result
 
 SHORT, LONG = range(9), range(16, 25)  # brokers on a cycle; longer cycles are too rare for a point
 ORDERS = ("fifo", "causal")

@@ -7,12 +7,12 @@ from functools import partial
 
 import numpy as np
 
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.extensions.papers.experiments.points import Sample, ratio, reduction
 from roamcast.extensions.papers.experiments.runs import Runs
 from roamcast.extensions.papers.experiments.thesis.meter import BIN
 from roamcast.extensions.papers.experiments.verdicts import Condition, about, above, below, each
-from roamcast.experiments.studies.engine import Params, Result
 
 HEURISTICS = {"CI": "ci", "lMST": "mst", "lMIT": "mit"}
 CONTROL = ("broadcasts", "requests", "reconfigurations")

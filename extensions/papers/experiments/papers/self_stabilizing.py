@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 import numpy as np
 
+from roamcast.experiments.studies.engine import Params, Result
 from roamcast.extensions.papers.experiments.evaluation import ChartSpec, Claim, Curve, Evaluation
 from roamcast.extensions.papers.experiments.markov import CompleteTree
 from roamcast.extensions.papers.experiments.points import Point, Sample, mean
 from roamcast.extensions.papers.experiments.runs import Quantity, Runs
 from roamcast.extensions.papers.experiments.thesis.hierarchy import TREE
 from roamcast.extensions.papers.experiments.verdicts import Condition, about, each, within
-from roamcast.experiments.studies.engine import Params, Result
 
 SIZES = (50_000, 100_000, 200_000, 300_000, 400_000)  # subscriptions
 RATE = 1000  # publications per second

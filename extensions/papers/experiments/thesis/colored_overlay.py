@@ -11,17 +11,18 @@ from typing import Any
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
+from roamcast.extensions.papers.colored_tree.coloring import COLORS
+from roamcast.extensions.papers.colored_tree.tree import ColoredTree
 from roamcast.extensions.papers.experiments.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.extensions.papers.experiments.thesis.runtime import ClockRuntime
+from roamcast.extensions.papers.stabilizing.colored import ColoredRouting
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core import overlay
-from roamcast.node.core.base.interfaces import COLORS, LocalNode, Neighborhood, TreeListener
-from roamcast.extensions.papers.colored_tree.tree import ColoredTree
+from roamcast.node.core.base.interfaces import LocalNode, Neighborhood, TreeListener
 from roamcast.node.core.routing.table import FilterHash, Hop
 from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.filters import Filter
-from roamcast.extensions.papers.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.wire.events import AnyEvent

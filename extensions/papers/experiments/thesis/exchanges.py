@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 
 from roamcast.analysis.delivery import ordering
 from roamcast.emulation.radio.keyed_random import stream
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments.overlay import graph
 from roamcast.extensions.papers.experiments.overlay.events import CLIENT, Text, pattern
 from roamcast.extensions.papers.experiments.thesis import underlay
 from roamcast.extensions.papers.experiments.thesis.world import World
-from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.types import NodeId, Route
 from roamcast.node.wire.events import AnyEvent

@@ -6,10 +6,10 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.analysis.delivery import ordering as order
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.colored_tree.coloring import COLORS
 from roamcast.extensions.papers.experiments.thesis.colored_overlay import CLIENT, CURRENT, Broker, Overlay
-from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.base.interfaces import COLORS
 from roamcast.node.core.routing.damage import Damage
 from roamcast.node.filters import parse
 from roamcast.node.schema import stabilization

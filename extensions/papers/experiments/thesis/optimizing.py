@@ -9,20 +9,18 @@ from collections import Counter
 from functools import cache, partial
 from typing import Any, NamedTuple
 
+from roamcast.extensions.papers import optimize, wire
 from roamcast.extensions.papers.experiments.overlay.events import CLIENT
 from roamcast.extensions.papers.experiments.thesis.caches import caches
 from roamcast.extensions.papers.experiments.thesis.costs import Tree
 from roamcast.extensions.papers.experiments.thesis.jobs import LONGEST_DELAY, Reassignment, Scenario, Workload
 from roamcast.extensions.papers.experiments.thesis.meter import BIN, Meter
 from roamcast.extensions.papers.experiments.thesis.world import World
-from roamcast.node import wire
-from roamcast.node.config import NodeConfig
-from roamcast.extensions.papers import optimize
 from roamcast.extensions.papers.optimize.consensus import Consensus
 from roamcast.extensions.papers.optimize.heuristics import CostAndInterest, Heuristic, MaximumInterestTree
-from roamcast.extensions.papers.optimize.optimizer import Optimizer
+from roamcast.extensions.papers.optimize.optimizer import OPTIMIZERS, Optimizer
+from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.table import SubscriptionTable
-from roamcast.node.core.routing_core import OPTIMIZERS
 from roamcast.node.filters import Constraint, Filter
 from roamcast.node.types import NodeId
 
@@ -94,7 +92,7 @@ class Experiment:
         self._prices = (workload.costs.links + workload.costs.processing).tolist()  # [sender][receiver]
         known = map(_Costs, workload.costs.links.tolist(), workload.costs.processing.tolist())
         self.optimizers = self.make_optimizers(
-            [broker.core.optimizer_context(costs) for broker, costs in zip(world.brokers, known)]
+            [optimize.context_of(broker.core, broker.exchange, costs) for broker, costs in zip(world.brokers, known)]
         )
         for broker, optimizer in zip(world.brokers, self.optimizers):
             broker.core.add(optimizer)

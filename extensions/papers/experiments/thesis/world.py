@@ -7,16 +7,17 @@ world's hooks, and may add components to its brokers' cores.
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.coordinator import add_exchange
 from roamcast.extensions.papers.experiments.overlay.endpoint import NoSourceRouting, OverlayEndpoint
 from roamcast.extensions.papers.experiments.overlay.events import PatternTable
 from roamcast.extensions.papers.experiments.overlay.scripted_tree import Edge, Script, Scripted
 from roamcast.extensions.papers.experiments.thesis.runtime import ClockRuntime
 from roamcast.extensions.papers.experiments.thesis.underlay import Floats
-from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.duplicates import SeenEvents
 from roamcast.node.core.routing.table import SubscriptionTable
@@ -95,11 +96,10 @@ class Broker(OverlayEndpoint):
             table=table,
             seen=NoDuplicateFilter(),
             reconciler=Strawman,
-            exchanges=True,
+            announcements_may_wait=False,
             record_events=False,
         )
-        assert self.core.exchange is not None
-        self.exchange = self.core.exchange
+        self.exchange = add_exchange(self.core, cast(Scripted, self.core.tree), config.order)
         self.routing = self.core.routing
 
     # ---- channels ---------------------------------------------------------------------------------

@@ -59,8 +59,7 @@ class BeaconBackoff:
     """Decides, once per `hello_interval`, whether a beacon is due."""
 
     def __init__(self, config: NodeConfig) -> None:
-        # A fixed tree has no radio, and the colored tree's stabilization time assumes a constant interval.
-        enabled = config.beacon_backoff and config.tree not in ("fixed", "colored")
+        enabled = config.beacon_backoff and config.is_active("slower_beacons")
         self._max_factor = min(max(int(MAX_BEACON_INTERVAL / config.hello_interval), 1), MAX_FACTOR) if enabled else 1
         self._sparse_interval = round(self._max_factor * config.hello_interval * 1000)  # ms
         self._budget = BEACON_SHARE * config.hello_interval  # s of airtime

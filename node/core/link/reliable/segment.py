@@ -31,8 +31,7 @@ MAX_AGGREGATE_TIME: Final = 0.002
 # Segments may always share a datagram up to this many bytes. At low rates, the headers of more frames would cost more
 # than the collisions.
 MIN_AGGREGATE_BYTES: Final = 500
-# These messages may be dropped, because their loss leaves the routing state consistent.
-DROPPABLE: Final = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+DROPPABLE: Final = wire.having("droppable")
 # These messages of a device's channel carry an event. Their `Buffer` (roaming/buffer.py) decides which are dropped.
 BUFFERED: Final = frozenset({wire.HandOut, wire.Publish})
 

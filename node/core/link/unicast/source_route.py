@@ -43,10 +43,9 @@ ENVELOPE_BYTES = 16
 MAX_QUEUED_FRAGMENTS = 512
 # `send_paced` queues at most this many, which suffice for the largest event to ten neighbors.
 MAX_PACED_FRAGMENTS = 4096
-# These messages carry events, so a selfish node does not relay them.
-_EVENT_CARRIERS = (wire.GossipAnswer, wire.LogReply, wire.RoutedFragment)
-# These messages count as recovery. Fragments are among them, because only replies take several hops in fragments.
-_RECOVERY = (*_EVENT_CARRIERS, wire.LogRequest, wire.PublisherFound)
+# Fragments are among these, because only the replies of a recovery take several hops in fragments.
+_RECOVERY = wire.having("recovery")
+_EVENT_CARRIERS = _RECOVERY & wire.having("carries_events")  # a selfish node does not relay them
 
 
 class SourceRouter(Component):
@@ -79,7 +78,7 @@ class SourceRouter(Component):
         if len(fragments) == 1:
             self._forward(1, fragments[0])
         elif fragments:
-            if isinstance(message, _RECOVERY):
+            if type(message) in _RECOVERY:
                 self._on_recovery(len(wire.encode_message(message)))
             self._enqueue(message, fragments, MAX_QUEUED_FRAGMENTS)
 
@@ -215,7 +214,7 @@ class SourceRouter(Component):
             self._endpoint.env.call_later(0.0, partial(transfer.on_failure, failure))
 
     def _count(self, message: wire.Routed) -> None:
-        if isinstance(message.message, _RECOVERY):
+        if type(message.message) in _RECOVERY:
             self._on_recovery(len(wire.encode_message(message)))
 
     def _forward(self, index: int, message: wire.Routed) -> None:
@@ -230,7 +229,7 @@ class SourceRouter(Component):
         if not index:
             self._endpoint.dropped("bad_route")
         elif index + 1 < len(route):
-            if self._endpoint.config.selfish and isinstance(message.message, _EVENT_CARRIERS):
+            if self._endpoint.config.selfish and type(message.message) in _EVENT_CARRIERS:
                 self._endpoint.dropped("not_relayed")
             else:
                 self._forward(index + 1, message)

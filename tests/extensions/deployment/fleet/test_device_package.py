@@ -25,7 +25,8 @@ from roamcast import AsyncClient, Client, NodeConfig, RoamingClient
 
 def test_a_device_gets_its_code_with_the_nodes_data_files_and_nothing_of_the_lab():
     names = {name.removeprefix("roamcast/") for name in zipfile.ZipFile(io.BytesIO(device_package.wheel())).namelist()}
-    needed = "toml_file.py migrations/keys.py cli/main.py extensions/deployment/fleet/device/player.py emulation/linux/kernel.py"
+    needed = "toml_file.py migrations/keys.py cli/main.py emulation/linux/kernel.py"
+    needed += " extensions/deployment/fleet/device/player.py extensions/papers/config.toml extensions/catalog.json"
     assert {*needed.split(), "node/schema/messages.toml", "extensions/deployment/roamcast.service"} <= names
     assert not [name for name in names if name.startswith(("analysis", "mobility", "topologies", "cli/commands/run"))]
 

@@ -1,4 +1,4 @@
-"""How the local copies of a run become a run directory. tests/extensions/deployment/test_collect.py covers the merge itself."""
+"""How the local copies of a run become a run directory. ../test_collect.py covers the merge itself."""
 
 import json
 from dataclasses import dataclass, replace

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.colored_tree.tree import ColoredTree
 from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.overlay import Context
-from roamcast.extensions.papers.colored_tree.tree import ColoredTree
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.roaming_peers import IdealChannels
 

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.config import NodeConfig
-from roamcast.extensions.papers.exchange.spare_search import MAX_REACH, MIN_QUALITY, Scope
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange.drain_links import MAX_FAILURES, LinkDrain, drains_links
+from roamcast.extensions.papers.exchange.spare_search import MAX_REACH, MIN_QUALITY, Scope
+from roamcast.node.config import NodeConfig
 from roamcast.node.types import LinkId
 from tests.node.support.roaming_peers import IdealChannels
 
@@ -35,19 +35,19 @@ class Drainer(IdealChannels):
 
     def asked_after(self, seconds):
         self.run(seconds)
-        assert not self.drain.advance()
+        assert not self.drain.hand_over_links()
         return [(to, message.attempt) for to, message in self.take(wire.Reparent)]
 
 
 def test_children_take_turns_with_ever_wider_searches_until_each_has_failed_too_often():
     node = Drainer()
-    node.drain.begin()
+    node.drain.begin_stop()
     assert not node.offers_spares
     for failure in range(MAX_FAILURES):
         for link in (FIRST, SECOND):
             assert node.asked_after(0) == [(link.high, min(failure, 3))]
             node.receive(link, wire.NoSpare(True))
-    assert node.drain.advance()
+    assert node.drain.hand_over_links()
 
 
 def test_a_turn_ends_after_its_time_or_soon_after_the_answer_of_a_busy_child_but_not_during_an_exchange():
@@ -65,7 +65,7 @@ def test_a_turn_ends_after_its_time_or_soon_after_the_answer_of_a_busy_child_but
     ("parent", "children", "is_done"), [(1, (), True), (None, (FIRST,), True), (1, (FIRST,), False)]
 )
 def test_a_broker_with_one_link_has_nothing_to_drain(parent, children, is_done):
-    assert Drainer(parent, children).drain.advance() == is_done
+    assert Drainer(parent, children).drain.hand_over_links() == is_done
 
 
 def test_a_child_asks_its_likely_parents_first_and_reports_only_a_fruitless_search():

@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.exchange.coordinator import MAX_ATTEMPTS
 from roamcast.extensions.papers.exchange.participant import MAX_EARLY
 from roamcast.node.core.routing.announcements.simple import with_owners
@@ -529,14 +529,14 @@ def test_a_gray_envelope_carries_events_only():
 def test_an_optimizer_sees_the_new_link_only_after_the_commit():
     world = Line()
     core = world.cores[0]
-    links = core.optimizer_context(costs=None).links
+    links = core.committed_links
     world.exchange(CYCLE, OLD)
     new = core.exchange.participant.plan.new
     world.until(lambda: new in core.routing.links)
     assert new not in links
     world.settle()
     for core in world.cores:
-        assert set(core.optimizer_context(costs=None).links) == set(core.routing.links)
+        assert set(core.committed_links) == set(core.routing.links)
 
 
 def test_the_pauses_between_the_attempts_of_an_initiator_double():

@@ -1,4 +1,4 @@
-"""Make before break (extensions/papers/exchange/make_before_break.py) and the quality of links (node/core/link/quality.py)."""
+"""Make before break, and the quality of links (node/core/link/quality.py)."""
 
 import json
 import random
@@ -9,15 +9,17 @@ from collections import Counter
 import numpy as np
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.make_before_break import MakeBeforeBreak
+from roamcast.extensions.papers.exchange.spare_search import MAX_SPARES, SpareSearch
 from roamcast.node.core.link.quality import Trend
-from roamcast.extensions.papers.exchange.spare_search import MAX_SPARES
 from roamcast.node.host.network import rssi
 from roamcast.node.host.network.netlink import attribute
 from roamcast.node.host.recording.journal import JournaledBroker, open_journal
 from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
+from tests.node.support.components import component
 from tests.node.support.overlay.reroot_world import World
 from tests.node.support.radio_world import chain
 
@@ -283,7 +285,9 @@ def test_unsolicited_take_spare_is_dropped():
 def test_scout_replies_are_rate_limited():
     world = chain_with_spares(3, (0, 2))
     for request in range(200):
-        world.brokers[0].spare_search.hop_handlers[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
+        component(world.brokers[0], SpareSearch).hop_handlers[wire.Scout](
+            Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255)
+        )
     world.run(1)
     assert world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
     assert world.dropped(0)["scout_rate_limit"] == 200 - LIMITS["scout_replies"].total.burst
@@ -291,7 +295,7 @@ def test_scout_replies_are_rate_limited():
 
 def test_spares_are_validated_and_bounded():
     world = chain_with_spares(3)
-    fading = world.brokers[2].make_before_break
+    fading = component(world.brokers[2], MakeBeforeBreak)
     search = world.brokers[2].spare_search
     (_, link) = world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))

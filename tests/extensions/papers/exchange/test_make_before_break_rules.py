@@ -2,11 +2,11 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.make_before_break import MakeBeforeBreak
+from roamcast.extensions.papers.exchange.spare_search import Scope
 from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.link.quality import Quality
-from roamcast.extensions.papers.exchange.spare_search import Scope
-from roamcast.extensions.papers.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.types import LinkId
 from tests.node.support.roaming_peers import IdealChannels
 

@@ -5,8 +5,10 @@ from itertools import combinations
 
 import pytest
 
+from roamcast.extensions.papers.exchange.coordinator import Exchange
 from roamcast.node.config import NodeConfig
 from roamcast.node.types import tree_path
+from tests.node.support.components import component
 from tests.node.support.radio_world import RadioWorld
 
 NODES = 5
@@ -36,8 +38,8 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     for x in range(EVENTS):
         near, far = (world.brokers[node] for node in rng.sample(range(NODES), 2))
         cycle = tree_path(near.tree.root_path, far.tree.root_path)
-        if len(cycle) > 2 and not any(broker.core.exchange.busy for broker in world.brokers.values()):
-            near.core.exchange.exchange(cycle, rng.randrange(len(cycle) - 1), outcomes.append)
+        if len(cycle) > 2 and not any(component(broker, Exchange).busy for broker in world.brokers.values()):
+            component(near, Exchange).exchange(cycle, rng.randrange(len(cycle) - 1), outcomes.append)
         far.subscribe("c", f"y = {x % 20}")
         world.brokers[0].publish("c", {"x": x})
         world.run(0.05)

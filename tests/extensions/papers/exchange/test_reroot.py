@@ -9,8 +9,8 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.core.overlay import Plan
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.interfaces import Plan
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.overlay.reroot_world import World
 
@@ -161,12 +161,12 @@ GRANT = wire.Grant(5, (9, 4), (4, 3, 2, 1, 0), 0, 0)
     ("hold release walk grant", wire.Grant),
 ])  # fmt: skip
 def test_no_join_gets_below_the_child_end_of_a_locked_link(chain, monkeypatch, steps, answer):
-    tree = chain.tree(2)
+    tree, reroot = chain.tree(2), chain.reroot(2)
     sent = []
     monkeypatch.setattr(chain.brokers[2].relay, "send", lambda to, message, *_: sent.append((to, type(message))))
     for step in steps.split():
         if step in ("hold", "release"):
-            getattr(tree, step)(plan(2))
+            getattr(reroot, step)(plan(2))
         else:
             sender, message = (3, WALK) if step == "walk" else (1, GRANT)
             tree.relay_handlers[type(message)](Peer(sender, 1), message)
@@ -175,43 +175,43 @@ def test_no_join_gets_below_the_child_end_of_a_locked_link(chain, monkeypatch, s
 
 @pytest.mark.parametrize("node", [1, 2])
 def test_an_old_end_whose_pointer_has_moved_does_not_commit(chain, node):
-    tree = chain.tree(node)
-    assert tree.hold(plan(node))
+    tree, reroot = chain.tree(node), chain.reroot(node)
+    assert reroot.hold(plan(node))
     tree.set_parent(node + 1)
-    assert not tree.commit(plan(node))
+    assert not reroot.commit(plan(node))
     assert len(tree.links) == 2
 
 
 def test_a_broker_holds_at_most_one_plan_which_must_match_its_tree_state(chain):
-    tree = chain.tree(2)
-    assert not tree.hold(Plan(NEW, (4, 2, 1, 0), 1, 1))
-    assert not tree.hold(Plan(NEW, (2, 1, 0), 0, 0))
-    assert not tree.commit(plan(2))
-    assert tree.hold(plan(2))
-    assert not tree.hold(plan(2, old=1))
-    tree.release(plan(2))
+    tree, reroot = chain.tree(2), chain.reroot(2)
+    assert not reroot.hold(Plan(NEW, (4, 2, 1, 0), 1, 1))
+    assert not reroot.hold(Plan(NEW, (2, 1, 0), 0, 0))
+    assert not reroot.commit(plan(2))
+    assert reroot.hold(plan(2))
+    assert not reroot.hold(plan(2, old=1))
+    reroot.release(plan(2))
     tree.set_parent(3)
-    assert not tree.hold(plan(2)), "its position is unknown"
+    assert not reroot.hold(plan(2)), "its position is unknown"
 
 
 def test_a_new_end_does_not_commit_once_its_neighbor_is_gone(chain):
-    assert chain.tree(0).hold(plan(0))
+    assert chain.reroot(0).hold(plan(0))
     chain.brokers[0].neighbors.channel_failed(4)
-    assert not chain.tree(0).commit(plan(0))
+    assert not chain.reroot(0).commit(plan(0))
 
 
 @pytest.mark.parametrize("held", ["never", "another plan", "released"])
 def test_an_interrupted_pointer_reversal_is_repaired(chain, held):
     if held != "never":
-        chain.tree(3).hold(mine := plan(3) if held == "released" else plan(3)._replace(new=LinkId(0, 4, 78)))
+        chain.reroot(3).hold(mine := plan(3) if held == "released" else plan(3)._replace(new=LinkId(0, 4, 78)))
     chain.brokers[2].links.send([chain.tree(2).links[3]], wire.Turn(NEW.link_token))
     chain.run(0.01)
     if held == "released":
         assert not lost(chain)
-        chain.tree(3).release(mine)
+        chain.reroot(3).release(mine)
     assert (3, 2, "exchange") in lost(chain)
     if held != "never":
-        chain.tree(3).release(mine)
+        chain.reroot(3).release(mine)
     chain.run(8)
     chain.check_at_rest()
 
@@ -225,10 +225,10 @@ def test_a_turn_from_a_child_has_no_effect(chain):
 
 
 def test_an_old_end_closes_the_link_if_it_missed_the_other_ends_commit(chain):
-    tree = chain.tree(2)
-    tree.hold(plan(2))
-    tree.release(plan(2))
-    tree.missed(plan(2, old=1))
+    reroot = chain.reroot(2)
+    reroot.hold(plan(2))
+    reroot.release(plan(2))
+    reroot.missed(plan(2, old=1))
     assert not lost(chain)
-    tree.missed(plan(2))
+    reroot.missed(plan(2))
     assert lost(chain) == {(2, 1, "exchange")}

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.spare_search import Scope, SpareSearch, decode_quality, encode_quality
 from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.link.quality import Quality
-from roamcast.extensions.papers.exchange.spare_search import Scope, SpareSearch, decode_quality, encode_quality
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.roaming_peers import IdealChannels
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from roamcast.experiments.studies import store
 from roamcast.extensions.papers.experiments import result_files
 from roamcast.extensions.papers.experiments.evaluation import Claim, Table
 from roamcast.extensions.papers.experiments.findings import Findings, Judgment, count_verdicts, write_verdicts
 from roamcast.extensions.papers.experiments.simulators import OVERLAY
 from roamcast.extensions.papers.experiments.verdicts import Condition, about, above
-from roamcast.experiments.studies import store
 from tests.support.evaluations import ARITHMETIC
 
 

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis import AnalysisError
+from roamcast.experiments.studies import store
 from roamcast.extensions.papers.experiments import result_files
 from roamcast.extensions.papers.experiments.runner import MAX_SEEDS, pending_runs, reproduce
 from roamcast.extensions.papers.experiments.simulators import OVERLAY
-from roamcast.experiments.studies import store
 from tests.support.command import ENVIRONMENT
 from tests.support.evaluations import ARITHMETIC, run_arithmetic, run_in_process, tiny
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from tests.node.support.overlay.fixed_world import LoneBroker, contacts
 
 

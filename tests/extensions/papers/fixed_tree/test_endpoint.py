@@ -1,7 +1,7 @@
 """The cache of brokers, and sending to addresses."""
 
-from roamcast.node import wire
 from roamcast.extensions.papers.fixed_tree.endpoint import PeerCache
+from roamcast.node import wire
 from tests.node.support.lossy_air import LoneHost
 from tests.node.support.overlay.fixed_world import FixedWorld, LoneBroker, address, contacts
 

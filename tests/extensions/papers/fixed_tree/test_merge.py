@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.overlay import MAX_DEPTH
 from tests.node.support.overlay.fixed_world import LoneBroker, address, contacts
 

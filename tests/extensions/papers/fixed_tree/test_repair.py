@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.fixed_tree.repair import local_candidates
 from roamcast.node.tree.join import MAX_WALK
 from roamcast.node.types import LinkId

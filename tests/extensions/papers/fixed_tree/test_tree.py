@@ -1,6 +1,6 @@
 """The reports of siblings and ancestors."""
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from tests.node.support.overlay.fixed_world import LoneBroker, contacts
 
 

@@ -5,15 +5,15 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.broker.broker import Broker
-from roamcast.node.config import NodeConfig
-from roamcast.node.core.routing_core import RECOVERIES
-from roamcast.node.filters import parse
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip.base import BACKOFF_FACTOR, JITTER, MAX_BACKOFF, GossipInterval
 from roamcast.extensions.papers.gossip.lost import MAX_LOSSES
 from roamcast.extensions.papers.gossip.pull import Combined, PublisherPull, SubscriberPull
 from roamcast.extensions.papers.gossip.push import Push
+from roamcast.node.broker.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.core.routing_core import RECOVERIES
+from roamcast.node.filters import parse
 from roamcast.node.types import EventId
 from tests.node.support.recovery.recovery_harness import (
     LOCAL,

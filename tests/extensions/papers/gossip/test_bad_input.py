@@ -5,14 +5,14 @@ import tracemalloc
 import cbor2
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.core.routing_core import RECOVERIES
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip.base import MAX_MESSAGES, MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
 from roamcast.extensions.papers.gossip.counters import MAX_COUNTERS
 from roamcast.extensions.papers.gossip.digest import MAX_IDENTIFIERS
 from roamcast.extensions.papers.gossip.lost import MAX_LOSSES
 from roamcast.extensions.papers.gossip.pull import MAX_ROUTES, Combined, PublisherPull, SubscriberPull
 from roamcast.extensions.papers.gossip.push import Push
+from roamcast.node.core.routing_core import RECOVERIES
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged

@@ -7,9 +7,9 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from roamcast.node.filters import parse
 from roamcast.extensions.papers.gossip import cache as caches
 from roamcast.extensions.papers.gossip.cache import Cache
+from roamcast.node.filters import parse
 from roamcast.node.types import EventId
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store

@@ -4,8 +4,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.core.routing.duplicates import STALE_AFTER
-from roamcast.node.filters import parse
 from roamcast.extensions.papers.gossip.counters import (
     MAX_COUNTED,
     MAX_COUNTERS,
@@ -15,6 +13,8 @@ from roamcast.extensions.papers.gossip.counters import (
     CounterTable,
     PublisherCounters,
 )
+from roamcast.node.core.routing.duplicates import STALE_AFTER
+from roamcast.node.filters import parse
 from tests.node.support.recovery.recovery_harness import Clock
 
 A, B = b"a" * 16, b"b" * 16

@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.gossip.covered import LEASE, CoveredPatterns
+from roamcast.extensions.papers.gossip.push import Push
 from roamcast.node.core.routing.table import digest_of
 from roamcast.node.filters import parse
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.extensions.papers.gossip.covered import LEASE, CoveredPatterns
-from roamcast.extensions.papers.gossip.push import Push
 from tests.node.support.recovery.recovery_harness import RecoveryHarness, link
 
 NARROW, WIDE, OTHER = parse("x > 5"), parse("x > 3"), parse("y > 0")

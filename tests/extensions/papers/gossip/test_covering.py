@@ -2,9 +2,9 @@
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.filters import parse
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip import covered
+from roamcast.node.filters import parse
 from tests.node.support.recovery.recovery_world import KINDS, SETTLED, NestedRangesWorld, check_history
 
 PULLS = pytest.mark.parametrize("recovery", ["subscriber_pull", "publisher_pull", "combined"])

@@ -5,13 +5,13 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node import wire
-from roamcast.node.core.link.unicast.fragments import FRAGMENT_BYTES, Fragmenter
-from roamcast.node.core.link.unicast.source_route import NODE_BYTES
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip import digest
 from roamcast.extensions.papers.gossip.counters import (
     MAX_TAGS,
 )
+from roamcast.node.core.link.unicast.fragments import FRAGMENT_BYTES, Fragmenter
+from roamcast.node.core.link.unicast.source_route import NODE_BYTES
 from roamcast.node.types import Peer
 from tests.node.support.mac import MAC_CONTEXT
 from tests.node.support.recovery.recovery_harness import Clock, tagged_event

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.gossip.pull import Combined, PublisherPull, SubscriberPull
 from roamcast.extensions.papers.gossip.push import Push
 from tests.node.support.recovery.recovery_harness import LOCAL, RecoveryHarness, tagged

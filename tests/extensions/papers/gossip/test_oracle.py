@@ -8,11 +8,11 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
+from roamcast.extensions.papers.gossip.pull import Combined
+from roamcast.extensions.papers.gossip.push import Push
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing_core import RECOVERIES
-from roamcast.extensions.papers.gossip.pull import Combined
-from roamcast.extensions.papers.gossip.push import Push
 from tests.node.support.recovery.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
 from tests.support.examples import examples
 

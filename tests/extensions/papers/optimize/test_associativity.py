@@ -10,7 +10,7 @@ from itertools import combinations, pairwise
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.optimize.associativity import (
     MAX_ROUTE,
     MAX_TRIES,
@@ -18,8 +18,8 @@ from roamcast.extensions.papers.optimize.associativity import (
     REQUEST_TIMEOUT,
     truncate_zone,
 )
-from roamcast.node.filters import parse
 from roamcast.extensions.papers.optimize.zones import AXIS
+from roamcast.node.filters import parse
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.jobs import overlap_size
 from tests.node.support.overlay.associativity_world import VARIANTS, Network, between

@@ -6,7 +6,10 @@ from itertools import combinations
 
 import pytest
 
+from roamcast.extensions.papers.optimize import context_of
 from roamcast.extensions.papers.optimize.associativity import Associativity
+from roamcast.extensions.papers.optimize.optimizer import Optimizer
+from tests.node.support.components import component
 from tests.node.support.overlay.exchange_world import Core, ExchangeWorld
 from tests.node.support.overlay.optimize_world import is_tree, paths_from
 from tests.node.support.radio_world import RadioWorld
@@ -19,7 +22,7 @@ SETTINGS = {"optimize": "associativity", "optimize_interval": 1.0}
 class OptimizedCore(Core):
     def __init__(self, world, node):
         super().__init__(world, node)
-        self.optimizer = Associativity(self.optimizer_context(self))
+        self.optimizer = Associativity(context_of(self, self.exchange, self))
         self.add(self.optimizer)
 
     def link_cost(self, other):
@@ -100,7 +103,7 @@ def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     # A request breaks ties at random, so all tries of a search can miss the only similar broker in range.
     if can_improve and edges() == before:
         for broker in clients:
-            broker.optimizer._restart_searches()
+            component(broker, Optimizer)._restart_searches()
         world.run(60)
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
     assert links_within_groups(edges()) - links_within_groups(before) == len(done)

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.optimize.consensus import edge_to_remove
 from roamcast.extensions.papers.optimize.heuristics import CostAndInterest, Cycle
 from roamcast.extensions.papers.optimize.interests import MAX_BROKERS

@@ -7,11 +7,12 @@ from itertools import combinations, pairwise
 import numpy as np
 import pytest
 
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments.thesis.world import World
-from roamcast.node import wire
+from roamcast.extensions.papers.optimize import context_of
+from roamcast.extensions.papers.optimize.optimizer import OPTIMIZERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.table import SubscriptionTable
-from roamcast.node.core.routing_core import OPTIMIZERS
 from roamcast.node.filters import parse
 from roamcast.node.types import EventId
 from tests.node.support.overlay.optimize_world import SETTINGS, edge, is_tree, paths_from, random_problem
@@ -50,7 +51,7 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
     got = Counter()
     expected = Counter()
     for node, broker in enumerate(world.brokers):
-        ctx = broker.core.optimizer_context(FixedCosts(problem, node))
+        ctx = context_of(broker.core, broker.exchange, FixedCosts(problem, node))
         optimizers.append(OPTIMIZERS[heuristic](ctx))
         broker.core.add(optimizers[node])
         optimizers[node].start()

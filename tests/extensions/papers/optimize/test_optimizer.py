@@ -1,7 +1,9 @@
 """What an optimizer learns of its broker's clients."""
 
 from roamcast.extensions.papers.optimize.bloom import Cache
+from roamcast.extensions.papers.optimize.optimizer import Optimizer
 from roamcast.node.filters import parse
+from tests.node.support.components import component
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -16,7 +18,7 @@ def chain(optimize):
 
 def test_an_event_counts_at_its_publisher_and_its_subscriber_but_not_at_a_relay(monkeypatch):
     world = chain("ci")
-    owners = {broker.optimizer._cache: node for node, broker in world.brokers.items()}
+    owners = {component(broker, Optimizer)._cache: node for node, broker in world.brokers.items()}
     counted = []
     monkeypatch.setattr(Cache, "add", lambda cache, event: counted.append((owners[cache], event)))
     world.brokers[2].subscribe("app", "n > 0")
@@ -39,4 +41,4 @@ def test_a_neighbor_learns_each_change_of_the_clients_subscriptions():
     for change, subscription, zone in steps:
         change("app", subscription)
         world.run(2)
-        assert neighbor.optimizer._zones[link] == set(map(parse, zone))
+        assert component(neighbor, Optimizer)._zones[link] == set(map(parse, zone))

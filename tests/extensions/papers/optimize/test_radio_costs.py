@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcast.extensions.papers.optimize.radio_costs import RadioCosts
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.quality import Quality
-from roamcast.extensions.papers.optimize.radio_costs import RadioCosts
 
 LOSSES = {1: 0.1, 2: 0.3, 3: 0.5, 4: 1.0}
 

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from roamcast.node.filters import parse
 from roamcast.extensions.papers.optimize.zones import AXIS, POINT, ZoneError
+from roamcast.node.filters import parse
 from tests.node.support.jobs import overlap_size
 
 KINDS = ("a", "b", "c", 1, True, b"a")

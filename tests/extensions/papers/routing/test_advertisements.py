@@ -7,13 +7,13 @@ from functools import partial
 import pytest
 
 from roamcast.emulation.devices import node_factory
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.broker.broker import Broker
 from roamcast.node.client import ClientError
 from roamcast.node.client.roaming import RoamingClient
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
-from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.damage import Damage
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.core.routing.resync import MAX_DIGESTS

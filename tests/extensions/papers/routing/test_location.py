@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.filters import Filter, parse
 from roamcast.node.filters.location.attributes import destination_attributes, restrict
 from roamcast.node.filters.location.geometry import Position

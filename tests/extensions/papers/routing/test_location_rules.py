@@ -2,9 +2,9 @@
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.core.routing.local_clients import DEVICE_PREFIX
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.routing.location import LocationForwarding, decode_box, encode_box
+from roamcast.node.core.routing.local_clients import DEVICE_PREFIX
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes, restrict
 from roamcast.node.filters.location.geometry import EVERYWHERE, Position, Rectangle

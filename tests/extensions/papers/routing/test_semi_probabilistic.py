@@ -2,9 +2,9 @@
 
 import pytest
 
-from roamcast.node.filters import Filter, parse
 from roamcast.extensions.papers.routing import semi_probabilistic
 from roamcast.extensions.papers.routing.semi_probabilistic import Announcement, Routes
+from roamcast.node.filters import Filter, parse
 from tests.node.support.strategies.mesh_node import MeshNode
 
 ROUTE = Announcement(subscriber=9, epoch=2, sequence=5, distance=1, filters=(Filter(),))

@@ -2,9 +2,9 @@
 
 import pytest
 
+from roamcast.extensions.papers.routing.structureless import Filters, Header
 from roamcast.node.core.parts import message_codec
 from roamcast.node.filters import Filter
-from roamcast.extensions.papers.routing.structureless import Filters, Header
 from tests.node.support.strategies.mesh_node import MeshNode
 
 

@@ -6,6 +6,8 @@ from itertools import pairwise
 import pytest
 
 from roamcast import topologies
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.colored_tree.proposals import MAX_EXCHANGES
 from roamcast.extensions.papers.experiments.thesis import layered
 from roamcast.extensions.papers.experiments.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
 from roamcast.extensions.papers.experiments.thesis.layered import (
@@ -16,12 +18,9 @@ from roamcast.extensions.papers.experiments.thesis.layered import (
     config,
     settled,
 )
-from roamcast.node import wire
-from roamcast.node.config import NodeConfig
-from roamcast.node.core.base import capacity
-from roamcast.node.layers.faults import Injection
-from roamcast.extensions.papers.colored_tree.proposals import MAX_EXCHANGES
 from roamcast.extensions.papers.stabilizing.colored import OrderingQueue
+from roamcast.node.config import NodeConfig
+from roamcast.node.layers.faults import Injection
 from roamcast.node.types import LinkId, Peer, tree_path
 from tests.node.support.lone_node import LoneNode
 from tests.node.support.radio_world import RadioWorld
@@ -345,7 +344,7 @@ def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
 
 
 def test_early_messages_are_limited(monkeypatch):
-    monkeypatch.setattr(capacity, "EARLY_CONTROL_BYTES", 100)
+    monkeypatch.setattr("roamcast.extensions.papers.stabilizing.colored.EARLY_CONTROL_BYTES", 100)
     world = chain(3)
     world.brokers[2].tree.exchange((2, 1, 0), 0)
     world.run(3 * LONGEST)

@@ -1,8 +1,8 @@
 """The heads and mergers of one link's filters."""
 
+from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
 from roamcast.node.core.base.capacity import FilterLimit, FilterQuota
 from roamcast.node.filters import parse
-from roamcast.extensions.papers.stabilizing.cover_summary import CoverSummary
 from roamcast.node.util.workqueue import Lane, WorkQueue
 from tests.node.support.lone_node import LoneNode
 

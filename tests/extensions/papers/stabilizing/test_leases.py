@@ -5,6 +5,7 @@ from collections import Counter
 
 import pytest
 
+from roamcast.extensions.papers.stabilizing.renewals import Renewals
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
@@ -12,7 +13,6 @@ from roamcast.node.core.routing.damage import Damage
 from roamcast.node.filters import parse
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
-from roamcast.extensions.papers.stabilizing.renewals import Renewals
 from roamcast.node.util.workqueue import SLICE_INTERVAL
 from tests.node.support.reconcile import lease_oracle
 from tests.node.support.reconcile.lease_histories import ONE, untouched_history

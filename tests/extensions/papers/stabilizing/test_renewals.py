@@ -1,11 +1,11 @@
 """The flags of leased entries, and the renewals that they cause on one link. Times are in seconds."""
 
+from roamcast.extensions.papers.stabilizing.leases import Leases
+from roamcast.extensions.papers.stabilizing.renewals import Renewals
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.announcements.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.filters import parse
-from roamcast.extensions.papers.stabilizing.leases import Leases
-from roamcast.extensions.papers.stabilizing.renewals import Renewals
 from roamcast.node.types import LinkId
 from tests.node.support.lone_node import LoneNode
 

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.interfaces import TreeStatus
 from roamcast.node.core.routing.damage import Damage

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
 from roamcast.node.core.link.reliable.channel import MAX_WINDOW

@@ -2,9 +2,9 @@
 
 import pytest
 
+from roamcast.extensions.papers.gossip.cache import Cache
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.extensions.papers.gossip.cache import Cache
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import id_of, size_of
 from roamcast.node.wire.options import EventOptions

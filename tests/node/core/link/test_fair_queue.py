@@ -1,6 +1,6 @@
 """The fair queue's turns and drops, and the flows of events."""
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.fair_queue import (
     FLOWS_PER_PUBLISHER,

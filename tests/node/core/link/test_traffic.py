@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import filters, schema, wire
+from roamcast.extensions.papers import wire
+from roamcast.node import filters, schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.traffic import Counters, Traffic
 from roamcast.node.types import LinkId

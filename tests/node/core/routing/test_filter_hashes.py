@@ -4,7 +4,7 @@ from hashlib import blake2s
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.routing.table import MAX_FILTERS_PER_LINK, batches
 from roamcast.node.filters import Filter, language, parse
 from tests.node.support.overlay.exchange_world import ExchangeWorld

@@ -4,10 +4,10 @@ from functools import partial
 
 import pytest
 
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.base.interfaces import PUBLISHERS
-from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.filters import FilterError, parse

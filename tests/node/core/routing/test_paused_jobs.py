@@ -9,9 +9,9 @@ from collections import defaultdict
 
 import pytest
 
-from roamcast.node import wire
-from roamcast.node.core.base import capacity
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
+from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.overrides import ALL_FILTERS
 from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.types import LinkId

@@ -5,11 +5,11 @@ from collections import Counter
 import pytest
 from hypothesis import given, settings
 
+from roamcast.extensions.papers.routing.event import EventForwarding
+from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base import capacity
-from roamcast.extensions.papers.routing.event import EventForwarding
-from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.reconciler import LinksOnly
 from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import parse

@@ -9,13 +9,13 @@ import pytest
 from roamcast.cli.commands import journal as command
 from roamcast.cli.errors import UserError
 from roamcast.node.broker.broker import Broker
-from roamcast.node.layers.faults import Injection
 from roamcast.node.core.link.auth.keys import Key, Keyring
 from roamcast.node.core.routing.local_clients import RequestError
 from roamcast.node.filters import FilterError
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.host.recording.journal import JournaledBroker, code_digest, open_journal
 from roamcast.node.host.recording.journal_replay import JournalError, replay
+from roamcast.node.layers.faults import Injection
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.radio_world import RadioWorld
 

@@ -27,7 +27,9 @@ class Stopping(LoneNode):
             transfer=lambda: self.step("transfer"),
             is_sending=lambda: not self.has_ended("sending"),
         )
-        links = SimpleNamespace(begin=lambda: self.step("refuse spares"), advance=lambda: self.step("links"))
+        links = [
+            SimpleNamespace(begin_stop=lambda: self.step("refuse spares"), hand_over_links=lambda: self.step("links"))
+        ]
         durable = SimpleNamespace(
             prepare_stop=lambda: self.step("announce"), is_needed=lambda: not self.has_ended("log")
         )

@@ -2,6 +2,7 @@
 
 import pytest
 
+from roamcast.extensions.papers.routing.structureless import Header
 from roamcast.node import wire
 from roamcast.node.core.parts.message_codec import MAX_BYTES
 from roamcast.node.core.routing.duplicates import WINDOW
@@ -9,7 +10,6 @@ from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import Filter, parse
 from roamcast.node.strategies.mesh import forwarding
 from roamcast.node.strategies.mesh.event import Event
-from roamcast.extensions.papers.routing.structureless import Header
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.lossy_air import event
 from tests.node.support.strategies.mesh_node import MeshNode

@@ -7,12 +7,11 @@ from functools import partial
 
 import pytest
 
+from roamcast.extensions.papers.routing import semi_probabilistic, structureless
 from roamcast.node import wire
 from roamcast.node.core.parts import message_codec
 from roamcast.node.filters import parse
 from roamcast.node.schema.config import builtin_keys
-from roamcast.extensions.papers.routing import semi_probabilistic
-from roamcast.extensions.papers.routing import structureless
 from roamcast.node.types import Peer
 from tests.node.support import memory
 from tests.node.support.plugins import PROPHET, loaded

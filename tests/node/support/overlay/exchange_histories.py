@@ -10,7 +10,7 @@ The oracle knows the scripted tree and what the clients did and received, and no
 import random
 from collections import Counter, defaultdict
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.filters import covers, parse
 from tests.node.support.overlay.exchange_world import ExchangeWorld
 

@@ -8,6 +8,7 @@ import random
 from collections import Counter, deque
 from functools import cached_property, partial
 
+from roamcast.extensions.papers.exchange.coordinator import add_exchange
 from roamcast.extensions.papers.experiments.overlay.scripted_tree import Script, Scripted
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.base.layer import Layers
@@ -43,8 +44,9 @@ class Core(RoutingCore):
             source_router=SourceRouter(world.relay),
             delivery=self,
             create_tree=partial(Scripted, node, world.script),
-            exchanges=True,
+            announcements_may_wait=False,
         )
+        self.exchange = add_exchange(self, self.tree, self.config.order)
         self.add(create_backfill(self))
         self.clients = LocalClients(self, self.routing, None)
         self.start()

@@ -17,10 +17,10 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.overlay import Context
-from roamcast.node.tree.state import SEEKING
-from roamcast.node.tree.tree import Maodv
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
+from roamcast.node.tree.state import SEEKING
+from roamcast.node.tree.tree import Maodv
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue

@@ -10,8 +10,8 @@ from functools import cached_property
 from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
-from roamcast.node.config import NodeConfig, implementations
 from roamcast.extensions.papers.optimize import Context
+from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter

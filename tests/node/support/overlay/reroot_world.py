@@ -3,8 +3,11 @@
 import random
 from collections import Counter
 
+from roamcast.extensions.papers.exchange.coordinator import Exchange
+from roamcast.extensions.papers.exchange.reroot import Reroot
 from roamcast.node.filters import parse
 from roamcast.node.types import tree_path
+from tests.node.support.components import component
 from tests.node.support.radio_world import RadioWorld
 
 FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", "x < 3", "*")]
@@ -43,6 +46,9 @@ class World(RadioWorld):
         self.at(self.time + delay, lambda: self.arrive(sender, receiver, datagram))
         return True
 
+    def reroot(self, node):
+        return component(self.brokers[node], Reroot)
+
     def tree(self, node):
         return self.brokers[node].tree
 
@@ -61,7 +67,9 @@ class World(RadioWorld):
             partition |= dict.fromkeys(both, both)
 
     def exchange(self, cycle, old):
-        self.brokers[cycle[0]].core.exchange.exchange(cycle, old, lambda outcome: self.outcomes.update([outcome]))
+        component(self.brokers[cycle[0]], Exchange).exchange(
+            cycle, old, lambda outcome: self.outcomes.update([outcome])
+        )
 
     def exchange_any(self):
         """Start a random exchange, based on two neighbors' possibly stale root paths."""
@@ -103,9 +111,9 @@ class World(RadioWorld):
                 assert (far == tree.parent) != (node == self.tree(far).parent)
                 assert broker.routing.table.filters_of(link) == self.filters_behind(far, node)
                 assert not broker.links._links[link].queue
-            assert not broker.core.exchange.busy
+            assert not component(broker, Exchange).busy
             assert not tree.join._blocked
-            assert tree._reroot._plan is None
+            assert component(broker, Reroot)._plan is None
         assert max(self.deliveries().values(), default=1) == 1
 
     def deliveries(self):

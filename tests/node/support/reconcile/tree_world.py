@@ -9,9 +9,9 @@ from collections import deque
 from functools import cached_property, partial
 
 from roamcast.extensions.papers.experiments.overlay.scripted_tree import Script, Scripted
+from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core.base.layer import Layers
-from roamcast.extensions.papers.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing_core import RoutingCore

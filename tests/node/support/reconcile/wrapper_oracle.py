@@ -5,7 +5,7 @@ A third of the histories each are peer-to-peer, hierarchical, and with advertise
 
 from functools import cache
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.filters import parse
 from roamcast.node.schema import stabilization
 from roamcast.node.util.timers import PeriodicTimer

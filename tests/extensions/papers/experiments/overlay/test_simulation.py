@@ -7,6 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments import overlay
 from roamcast.extensions.papers.experiments.overlay import Parameters
 from roamcast.extensions.papers.experiments.overlay.events import CLIENT, PatternTable, Text, pattern, useful
@@ -15,7 +16,6 @@ from roamcast.extensions.papers.experiments.overlay.network import Network, Stor
 from roamcast.extensions.papers.experiments.overlay.schedule import write
 from roamcast.extensions.papers.experiments.overlay.simulation import Run
 from roamcast.extensions.papers.experiments.overlay.sizes import COUNTED, numbers
-from roamcast.node import wire
 from roamcast.node.core.routing.table import SubscriptionTable
 from roamcast.node.core.routing_core import RECOVERIES
 from roamcast.node.types import LinkId

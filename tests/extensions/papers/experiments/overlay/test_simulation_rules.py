@@ -4,13 +4,13 @@ from itertools import pairwise
 
 import pytest
 
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments.overlay import Parameters
 from roamcast.extensions.papers.experiments.overlay.dispatcher import OutOfBand
 from roamcast.extensions.papers.experiments.overlay.events import SharedSeenEvents, Text, pattern
 from roamcast.extensions.papers.experiments.overlay.schedule import Reconfiguration, Script, Subscription, write
 from roamcast.extensions.papers.experiments.overlay.simulation import Run, quantiles, since
 from roamcast.extensions.papers.experiments.overlay.sizes import numbers, patterns
-from roamcast.node import wire
 
 LINE = [(0, 1), (1, 2), (2, 3)]
 TIMES = {"settled": 0.1, "first": 0.2, "last": 0.4, "duration": 0.6}

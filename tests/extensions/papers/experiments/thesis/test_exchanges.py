@@ -2,12 +2,12 @@
 
 import pytest
 
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.exchange.colors import Colors
+from roamcast.extensions.papers.exchange.participant import Participant
 from roamcast.extensions.papers.experiments import simulators
 from roamcast.extensions.papers.experiments.overlay.events import pattern
 from roamcast.extensions.papers.experiments.thesis.exchanges import Experiment, Parameters
-from roamcast.node import wire
-from roamcast.extensions.papers.exchange.colors import Colors
-from roamcast.extensions.papers.exchange.participant import Participant
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 

@@ -9,6 +9,7 @@ import pytest
 from pytest import approx
 from scipy.sparse.csgraph import minimum_spanning_tree
 
+from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.experiments.overlay.events import CLIENT
 from roamcast.extensions.papers.experiments.overlay.scripted_tree import Script
 from roamcast.extensions.papers.experiments.thesis import jobs, underlay, world
@@ -17,8 +18,7 @@ from roamcast.extensions.papers.experiments.thesis.costs import Costs, Tree, low
 from roamcast.extensions.papers.experiments.thesis.jobs import Scenario, Workload
 from roamcast.extensions.papers.experiments.thesis.meter import BIN
 from roamcast.extensions.papers.experiments.thesis.optimizing import TICK, Experiment, Settings, job_filter
-from roamcast.node import wire
-from roamcast.node.core.routing_core import OPTIMIZERS
+from roamcast.extensions.papers.optimize.optimizer import OPTIMIZERS
 
 SMALL = Scenario(seed=1, ticks=4000, brokers=14, jobs=4, subscribers=3)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.link.reliable.backlog import (
     BACKFILL_FLOW,
     MAX_INTERLEAVED,

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.link.airtime import unicast_cost
 from roamcast.node.types import LinkId

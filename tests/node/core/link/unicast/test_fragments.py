@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
 from roamcast.node.core.link.unicast.fragments import (
     MAX_FRAGMENTS,
     MAX_INTERLEAVED,

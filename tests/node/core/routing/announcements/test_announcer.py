@@ -5,10 +5,10 @@ from random import Random
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.extensions.papers import wire
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.base import capacity
-from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.announcements.announced import WILDCARD
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.table import digest_of
