@@ -7,8 +7,8 @@ from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.endpoint import Decode
-from roamcast.node.device import Device
 from roamcast.node.environment import Environment
+from roamcast.node.roaming_node import RoamingNode
 
 
 def device_key(seed: int, host: int) -> bytes:
@@ -19,7 +19,7 @@ def device_key(seed: int, host: int) -> bytes:
 def node_factory(
     seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker
 ) -> Callable[..., object]:
-    """Wrap `make_broker(host, epoch, config, environment, decode)` so that roaming hosts get a Device."""
+    """Wrap `make_broker(host, epoch, config, environment, decode)` so that roaming hosts get a RoamingNode."""
 
     def make(
         host: int,
@@ -27,9 +27,9 @@ def node_factory(
         config: NodeConfig,
         env: Environment,
         decode: Decode = wire.decode,
-    ) -> Broker | Device:
+    ) -> Broker | RoamingNode:
         if host in roaming:
-            return Device(host, epoch, config, env, decode, device_key(seed, host))
+            return RoamingNode(host, epoch, config, env, decode, device_key(seed, host))
         return make_broker(host, epoch, config, env, decode)
 
     return make

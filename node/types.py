@@ -14,7 +14,7 @@ Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/se
 # Seconds by which an event's age can be too low, since it leaves out queues and retransmissions. Not a round number:
 # nodes may disagree about two events exactly this far apart, and programs publish at round intervals.
 AGE_ERROR = 1.13
-DEVICE_PREFIX = "@"  # starts the client name of a roaming device in routing tables
+SESSION_PREFIX = "@"  # starts the client name of a roaming client in routing tables
 
 
 class SendFailure(Enum):

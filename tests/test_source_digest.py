@@ -17,7 +17,7 @@ def test_scenarios_are_not_part_of_the_source_digest(tmp_path, monkeypatch):
 
 
 def test_a_digest_covers_only_its_folders_and_files(tmp_path, monkeypatch):
-    (tmp_path / "field").mkdir()
+    (tmp_path / "extensions/deployment").mkdir(parents=True)
     monkeypatch.setattr(compiled, "SOURCES", tmp_path)
     digest = source_digest.__wrapped__
     choices = [(), (DEVICE_PACKAGES,), (("extensions/deployment/ssh.py",),), (("extensions/deployment/other.py",),)]

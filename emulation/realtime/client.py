@@ -9,8 +9,8 @@ from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
 from roamcast.node.broker.broker import Broker
-from roamcast.node.device import Device
 from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.storage.memory import Disk
 from roamcast.topologies.scenario.inputs.churn import Spans
 from roamcast.topologies.scenario.schema.faults import root_outages
@@ -52,7 +52,7 @@ class Client:
         self.host = host
         self.disk = Disk()
         self._clock = Clock()
-        self._running: dict[int, Broker | Device] = {}  # the host's node, while it is up
+        self._running: dict[int, Broker | RoamingNode] = {}  # the host's node, while it is up
         changes = [change for change in plan.churn.host_changes() if change.host == host]
         self._starts = [change.at for change in changes if change.action == "start"]
         self._stops = [change.at for change in changes if change.action in ("stop", "crash")]
@@ -75,7 +75,7 @@ class Client:
         )
         self._corrupter = Corrupter(self._clock, scenario, [host], self._running.get)
 
-    def attach(self, broker: Broker | Device, env: HostEnvironment) -> None:
+    def attach(self, broker: Broker | RoamingNode, env: HostEnvironment) -> None:
         """Drive a node that has just started. It catches up on the actions since its scheduled start."""
         starts = [*self._starts, *(outage.end for outage in self._root_outages)]
         start = max((at for at in starts if at <= env.now()), default=0.0)

@@ -1,6 +1,6 @@
 """The papers' mechanisms besides repair, reconciliation and handoff (docs/reference/papers.md).
 
-routing/                    other strategies: advertisements, location tables, hierarchies, and two without a tree
+routing/                    other strategies: advertisements, location tables, hierarchies, and two mesh strategies
 gossip/                     epidemic recovery of lost events
 stabilizing/                self-stabilizing routing tables
 colored_tree/, fixed_tree/  a self-stabilizing tree, and one for a routed network

@@ -1,4 +1,4 @@
-"""Flooding without a tree: nodes rebroadcast each event at most once, without acknowledgements.
+"""Flooding: nodes rebroadcast each event at most once, without acknowledgements.
 
 These are the baselines for mobile ad hoc networks. A random delay reduces collisions among the receivers of one
 broadcast. The variants are from Ni et al., "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999.

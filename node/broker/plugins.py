@@ -14,17 +14,17 @@ from roamcast.node.broker.plugin_lint.source import Mistake, Source
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.core.link.auth import signing
 from roamcast.node.core.parts.part import Part
-from roamcast.node.core.roaming.device import TOKEN_BYTES
+from roamcast.node.core.roaming.node import TOKEN_BYTES
 from roamcast.node.core.routing.constructor import signature, takes_context
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.core.routing.tree_strategy import TreeStrategy
-from roamcast.node.device import Device
 from roamcast.node.environment import Environment, Timer
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
 from roamcast.node.parts import DropPolicy
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError, describe_error
@@ -90,7 +90,7 @@ def check(config: NodeConfig) -> None:
     try:
         Broker(0, 1, without_keys, _NullEnvironment()).start()
         if "broker_selection" in plugins:
-            Device(1, 1, without_keys, _NullEnvironment(), token=bytes(TOKEN_BYTES)).start()
+            RoamingNode(1, 1, without_keys, _NullEnvironment(), token=bytes(TOKEN_BYTES)).start()
     except PluginError:
         raise
     except Exception as error:  # a plug-in may raise anything

@@ -1,4 +1,4 @@
-"""The core of a broker: runs the routing core on the link layer, and serves local clients and roaming devices.
+"""The core of a broker: runs the routing core on the link layer, and serves local clients and roaming clients.
 
 Each component gets its collaborators in its constructor. One that must reach a later component calls the broker, whose
 listener interfaces are documented in base/interfaces.py.
@@ -163,7 +163,7 @@ class BaseBroker(Node):
         for layer in self.endpoint.layers.with_hook("beacon_messages"):
             self.neighbors.periodic_extensions.append(layer.beacon_messages)
         for layer in self.endpoint.layers:
-            self.sessions.device_handlers.update(layer.device_handlers)
+            self.sessions.session_handlers.update(layer.session_handlers)
         if self._overhearing_layers:
             self.links.on_overheard = self._overheard
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
@@ -254,8 +254,8 @@ class BaseBroker(Node):
 
     # ---- queries ---------------------------------------------------------------------------------------------------
     def is_established(self, node: NodeId) -> bool:
-        """Return whether the node is a two-way neighbor or an attached device."""
-        session = self.sessions.by_device.get(node)
+        """Return whether the node is a two-way neighbor or an attached roaming client."""
+        session = self.sessions.by_client.get(node)
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
 
     def is_congested(self) -> bool:
@@ -272,21 +272,21 @@ class BaseBroker(Node):
 
     def _is_idle(self) -> bool:
         """Return whether no protocol needs to learn quickly of new and broken links."""
-        if self.sessions.by_device or (self.routing.tracks_links() and not self._is_steady_leaf()):
+        if self.sessions.by_client or (self.routing.tracks_links() and not self._is_steady_leaf()):
             return False
         return not any(layer.tracks_links() for layer in self.endpoint.layers.with_hook("tracks_links"))
 
     def _is_steady_leaf(self) -> bool:
         """Return whether nobody waits for this node's beacons: only children replace a link, and newcomers speak up."""
-        if not self.neighbors.is_steady() or self.routing.mode() != "tree":
+        if not self.neighbors.is_steady() or not self.routing.is_on_tree():
             return False
         return self.tree_neighbors() == [self.tree.status().parent]
 
     def _uses_contacts(self) -> bool:
         return any(layer.uses_contacts() for layer in self.endpoint.layers.with_hook("uses_contacts"))
 
-    def _is_attached(self, device: Peer) -> bool:
-        return self.sessions.is_attached(device)
+    def _is_attached(self, roaming_client: Peer) -> bool:
+        return self.sessions.is_attached(roaming_client)
 
     # ---- NeighborListener ------------------------------------------------------------------------------------------
     def neighbor_up(self, peer: Peer) -> None:

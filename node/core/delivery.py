@@ -1,8 +1,8 @@
-"""Decides which events reach a broker's local clients and roaming devices.
+"""Decides which events reach a broker's local clients and roaming clients.
 
 The routing and the layers pass their events to `EventDelivery.deliver`, and need not know of each other. An event is
 delivered if it is still valid, the client had subscribed by its publication, and the client does not have it yet. The
-last two facts belong to the client (`LocalClients.deliver`), so a device checks them itself.
+last two facts belong to the client (`LocalClients.deliver`), so a roaming client checks them itself.
 
 Times are in seconds on the local clock.
 """
@@ -27,16 +27,16 @@ class EventDelivery:
         self._deciding_layers = node.layers.with_hook("is_new_for")
 
     def subscribers(self, attributes: Attributes) -> list[str]:
-        """Return the local clients and the devices' hops that are now subscribed to such an event."""
-        devices = [
+        """Return the local clients and the roaming clients' hops that are now subscribed to such an event."""
+        roaming = [
             hop
             for hop, session in self._sessions.hops.items()
             if any(subscription.matches(attributes) for subscription in session.filters.values())
         ]
-        return self._clients.subscribers(attributes, self._env.now()) + devices
+        return self._clients.subscribers(attributes, self._env.now()) + roaming
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        """Return whether the event was handed to the client or device. Only a late event has `published_at`."""
+        """Return whether the event was handed to the local or roaming client. Only a late event has `published_at`."""
         if published_at is not None:
             if self._has_expired(event, published_at):
                 return False

@@ -1,4 +1,4 @@
-"""What brokers and devices have in common: their local clients, their storage, their parts and their layers."""
+"""What brokers and roaming clients have in common: their local clients, their storage, their parts and their layers."""
 
 from collections.abc import Mapping
 

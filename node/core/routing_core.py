@@ -128,7 +128,7 @@ class RoutingCore:
             announcements_may_wait=announcements_may_wait and config.is_active("announcement_delay"),
         )
         self.routing = (strategy or self._selected_strategy())(ctx)
-        # Without a tree, this is a null object that never gets a link.
+        # Under mesh routing, this is a null object that never gets a link.
         self.tree_routing = self.routing if isinstance(self.routing, TreeStrategy) else TreeStrategy(ctx)
         self.reconciler = self._create_reconciler(reconciler)
 

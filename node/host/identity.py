@@ -9,7 +9,7 @@ from typing import cast
 
 from roamcast.migrations import node_log, node_state
 from roamcast.migrations.formats import NewerFormatError
-from roamcast.node.core.roaming.device import TOKEN_BYTES
+from roamcast.node.core.roaming.node import TOKEN_BYTES
 from roamcast.node.host import DaemonError, print_status, xdg_directory
 from roamcast.node.host.adoption import adopt_log
 from roamcast.node.host.files import atomic_write, file_lock, sync_folder

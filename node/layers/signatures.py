@@ -35,7 +35,7 @@ _INNER_FIELD: dict[type[wire.Message], int] = {
 
 
 class Signatures(Layer):
-    """Signs and verifies events for a broker or device."""
+    """Signs and verifies events for a broker or roaming client."""
 
     def __init__(self, endpoint: Endpoint, keys: SigningKeys | None) -> None:
         """None selects emulated keys. Raises ValueError without a group key, PluginError without the library."""

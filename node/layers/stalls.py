@@ -2,7 +2,7 @@
 
 Our addition. The papers wait for a missing beacon, which takes most of a break's time. Times are in seconds.
 
-Of the two ends of a link, only the child or the device can replace it. We call that end the *seeker*.
+Of the two ends of a link, only the child or the roaming client can replace it. We call that end the *seeker*.
 
 1. A sender knows when its event's acknowledgement is due. The link has stalled if the peer stays silent. It asks for a
    prompt ACK where that costs little, because the ACK would travel alone anyway, where a break is likely, or
@@ -89,7 +89,7 @@ class _Flow:
 
 
 class StallDetection(Layer):
-    """Watches all channels of a broker or device.
+    """Watches all channels of a broker or roaming client.
 
     `is_seeker(link)` returns whether this node would have to replace the link. `on_stall(link)` tests it.
     """
@@ -153,11 +153,11 @@ class StallDetection(Layer):
         if now - flow.sent.last_at >= self._ack_delay:
             min_gap = SPARSE_GAP * self._ack_delay
             is_sparse = flow.sent.is_sparse(min_gap, now) and flow.received.is_sparse(min_gap, now)
-            return is_sparse or self._has_device(flow)
+            return is_sparse or self._has_session(flow)
         is_due = now - flow.asked_at >= ACK_SPACING and flow.sent.patience() < self._ack_delay
         return is_due and self._monitor.was_quiet(now)
 
-    def _has_device(self, flow: _Flow) -> bool:
+    def _has_session(self, flow: _Flow) -> bool:
         return flow.peer not in self._neighbors.two_way
 
     def _await_ack(self, flow: _Flow, ack_delay: float, now: float) -> None:
@@ -195,7 +195,7 @@ class StallDetection(Layer):
         if flow.link not in self._flows or not flow.stalls.try_consume(1, self._env.now()):
             return
         if not self._is_seeker(flow.link):  # first, because the radio's retries of a probe would hold it up
-            self._node.broadcast(wire.Stalled(self._local, flow.peer, flow.link.link_token, self._has_device(flow)))
+            self._node.broadcast(wire.Stalled(self._local, flow.peer, flow.link.link_token, self._has_session(flow)))
         self._on_stall(flow.link)
 
     # ---- step 3: telling the seeker

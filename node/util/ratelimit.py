@@ -52,7 +52,7 @@ LIMITS: Mapping[str, Limit] = {
     # Roaming. Each attachment may send a STOP through the whole tree.
     "attachments": Limit(total=Rate(256, 32)),
     "handoff_requests": Limit(per_neighbor=Rate(256, 32)),
-    "solicitations": Limit(total=Rate(16, 1)),  # of a device whose carrier or link keeps failing
+    "solicitations": Limit(total=Rate(16, 1)),  # of a roaming client whose carrier or link keeps failing
     "solicitation_answers": Limit(total=Rate(16, 8)),
     # Planned exchanges
     "scout_replies": Limit(total=Rate(20, 20)),

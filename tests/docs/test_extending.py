@@ -38,7 +38,7 @@ def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
     written = subprocess.run(
         [sys.executable, "-m", "roamcast.node.schema.generate"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
-    names = ["config_types.py", "messages.py"]
+    names = ["config_types.pyi", "messages.py"]
     assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
     done = subprocess.run(
         [

@@ -8,7 +8,7 @@ from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.sim.simulation import SimEnvironment, Simulation
 from roamcast.node.broker.broker import Broker
 from roamcast.node.broker.plugins import snapshots
-from roamcast.node.device import Device
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.schema import config, plugins
 from roamcast.topologies import Scenario
 
@@ -72,7 +72,7 @@ def _failed_host(running: list[object], simulation: Simulation) -> int | None:
     running_ids = set(map(id, running))
     for host, broker in enumerate(simulation.brokers):
         parts: list[object] = []
-        if isinstance(broker, Broker | Device):
+        if isinstance(broker, Broker | RoamingNode):
             parts += broker.parts.parts
         if isinstance(broker, Broker):
             parts += broker.routing, broker.core.reconciler

@@ -19,8 +19,8 @@ from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.device import Device
 from roamcast.node.environment import Environment
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.storage.memory import Disk, MemoryStorage
 from roamcast.node.types import SendFailure
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
@@ -114,13 +114,13 @@ class Simulation:
         self._signals = ["signals" in own.features() for own in self._configs]  # they cost time
         self._powerless: set[int] = set()  # the hosts with an empty battery
         self._decode = wire.DecodeCache()
-        self.brokers: list[Broker | Device | None] = [None] * len(movement.names)
-        self.stopping: dict[int, Broker | Device] = {}  # the nodes that are draining, by host
+        self.brokers: list[Broker | RoamingNode | None] = [None] * len(movement.names)
+        self.stopping: dict[int, Broker | RoamingNode] = {}  # the nodes that are draining, by host
         self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self.disks = [Disk() for _ in movement.names]
         self._epochs = [0] * len(movement.names)
-        self.started: list[Callable[[int, Broker | Device], None]] = []  # called after each start of a node
+        self.started: list[Callable[[int, Broker | RoamingNode], None]] = []  # called after each start of a node
         recorder: TransmissionRecorder | None = None
         if record_transmissions:
             recorder = TransmissionRecorder(world_record, self.clock.now, self._decode, config, lambda: self.medium)

@@ -54,7 +54,7 @@ class Pull(Gossip):
     def process_event(
         self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        # A roaming device's events stay untagged, because its next broker could not continue the counters.
+        # A roaming client's events stay untagged, because its next broker could not continue the counters.
         if in_link is None and event.source == self._local:
             event = self._tag(event)
         elif type(event) is wire.TaggedEvent:

@@ -20,7 +20,7 @@ from roamcast.node.core.routing.table import FilterHash, Hop
 from roamcast.node.filters import Filter
 from roamcast.node.filters.location.attributes import area_of, destination_of, origin_of
 from roamcast.node.filters.location.geometry import EVERYWHERE, MAX_COORDINATE, Area, Point, Rectangle, bounding_box
-from roamcast.node.types import DEVICE_PREFIX, LinkId
+from roamcast.node.types import SESSION_PREFIX, LinkId
 from roamcast.node.wire.events import AnyEvent
 
 SWEEP_INTERVAL = 5.0  # s between checks for boxes that may shrink
@@ -34,7 +34,7 @@ def _reaches(area: Area | None, box: Rectangle | None) -> bool:
 
 
 class LocationForwarding(SubscriptionForwarding):
-    """A broker does not know where its roaming devices are, so it claims the whole plane while it serves any."""
+    """A broker does not know where its roaming clients are, so it claims the whole plane while it serves any."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
@@ -76,7 +76,7 @@ class LocationForwarding(SubscriptionForwarding):
         super().publish(event)
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        if client.startswith(DEVICE_PREFIX):
+        if client.startswith(SESSION_PREFIX):
             self._hold(EVERYWHERE)
         super().subscribe_all(client, filters)
 
@@ -90,7 +90,7 @@ class LocationForwarding(SubscriptionForwarding):
 
     def _sweep(self) -> None:
         self._env.call_later(SWEEP_INTERVAL, self._sweep)
-        if any(type(hop) is str and hop.startswith(DEVICE_PREFIX) for hop in self.table.by_hop()):
+        if any(type(hop) is str and hop.startswith(SESSION_PREFIX) for hop in self.table.by_hop()):
             self._hold(EVERYWHERE)
         self._held_cells = {cell: until for cell, until in self._held_cells.items() if until > self._env.now()}
         self._sweeps += 1

@@ -32,14 +32,14 @@ ANNOUNCED_FILTERS = FilterLimit(32768, 65536, 2 << 20)  # on all links together
 LINK_FILTERS: FilterLimit = FilterLimit(4096, 12288, 192 << 10)  # announced on one link
 PENDING_CHANGES = 256  # jobs per link; one pass over the whole table replaces any further ones
 
-# Local programs and roaming devices
+# Local programs and roaming clients
 CLIENTS = 256
 FILTERS_PER_CLIENT = 1024
 DURABLE_PUBLISHERS = 1024  # cursors of one durable subscriber, and routes to logs
 DURABLE_SUBSCRIBERS = 1024  # of the whole network, whose filters a node keeps
 DURABLE_FILTERS = FilterLimit(32768, 65536, 2 << 20)  # of all those subscribers
 CLIENT_FILTERS = FilterLimit(4096, 12288, 1 << 20)  # subscriptions of all programs
-DEVICE_FILTERS = FilterLimit(4096, 12288, 128 << 10)  # subscriptions of all devices
+SESSION_FILTERS = FilterLimit(4096, 12288, 128 << 10)  # subscriptions of all roaming clients
 CLIENT_ADVERTISEMENTS = FilterLimit(256, 4096, 192 << 10)  # distinct filters, including those withdrawn recently
 
 # Channels. The setting `channel_queue` limits the events of each.

@@ -112,7 +112,7 @@ class Radio(Broadcaster):
 # ---- link layer ----------------------------------------------------------------------------------------------------
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Neighborhood(Component):
-    """A neighbor table. This base class remains empty, as for a device, which sends no beacons.
+    """A neighbor table. This base class remains empty, as for a roaming client, which sends no beacons.
 
     Attributes:
         two_way: The two-way radio neighbors, which only the table itself modifies.
@@ -204,7 +204,7 @@ class Channels(Protocol):
 
 class TreeChannels(Channels, Protocol):
     def serves_tree(self, link: LinkId) -> bool:
-        """Return whether the channel is open and does not belong to a device."""
+        """Return whether the channel is open and does not belong to a roaming client."""
 
 
 class ManagedChannels(Channels, Protocol):
@@ -229,7 +229,7 @@ class TreeView(Protocol):
 
 
 class Router(Protocol):
-    """The routing, as clients see it; `client` names a local client or a device's session."""
+    """The routing, as clients see it; `client` names a local client or a roaming client's session."""
 
     def subscribe(self, client: str, subscription: Filter) -> None: ...
     def unsubscribe(self, client: str, key: bytes) -> None: ...
@@ -251,16 +251,16 @@ class Advertiser(Protocol):
 
 
 class SessionRouter(Router, Protocol):
-    """The routing, as the sessions of roaming devices see it."""
+    """The routing, as the sessions of roaming clients see it."""
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Subscribe to several filters with as few messages as possible."""
 
-    def mode(self) -> str:
-        """Return how this node forwards events at present: "tree" or "broadcast"."""
+    def is_on_tree(self) -> bool:
+        """Return whether this node now forwards events along the tree, and not by mesh routing."""
 
     def session_missed(self, hop: str, since: float) -> None:
-        """Recover the events since a time (s) for a device whose buffer is missing, where backfill has no tree."""
+        """Recover the events since a time (s) for a client whose buffer is missing, where backfill has no tree."""
 
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
@@ -318,7 +318,7 @@ class ChannelOwner(Protocol):
 
         `reason` is channel (no ACK within `channel_give_up`), reset (the peer does not know the link), overflow (no
         capacity for a control message), malformed (reassembly failed), out_of_sync (the ends disagree on sequence
-        numbers) or superseded (a tree link has taken the id of a device's link).
+        numbers) or superseded (a tree link has taken the id of a roaming client's link).
         """
 
     def link_unanswered(self, link: LinkId, since: float) -> None:

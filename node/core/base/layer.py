@@ -15,15 +15,15 @@ type EventTest = Callable[[AnyEvent], bool]
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Layer(Component):
-    """An addition to a broker or device. Only a late event has a `published_at`, which is an estimate.
+    """An addition to a broker or roaming client. Only a late event has a `published_at`, which is an estimate.
 
     Attributes:
-        device_handlers: For messages that are sent over the channel between a device and its broker.
+        session_handlers: For messages that are sent over the channel between a roaming client and its broker.
     """
 
     def __init__(self) -> None:
         super().__init__()
-        self.device_handlers: LinkHandlers = {}
+        self.session_handlers: LinkHandlers = {}
 
     # ---- the radio
     def beacon_messages(self) -> Sequence[wire.Message]:
@@ -83,7 +83,7 @@ class Layer(Component):
         """Return whether the layer has yet to send events over a tree link."""
         return False
 
-    # ---- clients. A `hop` is a local client's name, or that of a device's session.
+    # ---- clients. A `hop` is a local client's name, or that of a roaming client's session.
     def published(self, event: wire.Event) -> wire.Event:
         """Return a local publication as it is to be routed. May refuse it with RequestError."""
         return event
@@ -106,17 +106,17 @@ class Layer(Component):
         return None
 
     def greeting(self) -> list[wire.Message]:
-        """Return the messages with which a broker begins to serve a device."""
+        """Return the messages with which a broker begins to serve a roaming client."""
         return []
 
     def session_served(self, hop: str, timed_out: bool) -> None:
-        """Called at a broker when a device's handoff has ended, and its events flow."""
+        """Called at a broker when a roaming client's handoff has ended, and its events flow."""
 
     def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
-        """Called, maybe repeatedly, if the events that were buffered for a device since a time are missing."""
+        """Called, maybe repeatedly, if the events that were buffered for a roaming client since a time are missing."""
 
     def admitted(self) -> None:
-        """Called at a device when its broker serves it, before its waiting publications leave."""
+        """Called at a roaming client when its broker serves it, before its waiting publications leave."""
 
     # ---- a planned stop
     def begin_stop(self) -> None:

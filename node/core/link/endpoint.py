@@ -1,4 +1,4 @@
-"""The datagram endpoint of a broker or device: identity, packet counter, encoding, authentication and statistics.
+"""The datagram endpoint of a broker or client: identity, packet counter, encoding, authentication and statistics.
 
 An endpoint sends and receives only while it is *running*. Each datagram that it encodes takes the next packet counter.
 Counters never wrap: at MAX_DATAGRAMS, the incarnation falls silent.
@@ -55,8 +55,8 @@ class Endpoint(Radio):
     ) -> None:
         """`keys` defaults to the key derived from `config.secret`. With keys, a node must never reuse an epoch.
 
-        `is_established(node)` returns whether replies to that node are exempt from the rate limit. A device passes
-        `on_overheard_solicit`, which is called instead of accepting another device's SOLICIT.
+        `is_established(node)` returns whether replies to that node are exempt from the rate limit. A client passes
+        `on_overheard_solicit`, which is called instead of accepting another roaming client's SOLICIT.
         """
         if config.time_scale != 1:
             config, env = scaled_config(config), ScaledEnvironment(env, config.time_scale)
@@ -115,7 +115,7 @@ class Endpoint(Radio):
         counter = decoded.counter
         messages = decoded.messages
         if self._on_overheard_solicit is not None and type(messages[0]) is wire.Solicit:
-            # Devices have no business with each other. Verifying the sender would cost a handshake per pair.
+            # Roaming clients have no business with each other. Verifying the sender would cost a handshake per pair.
             self.traffic.received.count(messages, len(datagram))
             self._on_overheard_solicit()
             return None

@@ -22,7 +22,7 @@ class Tree(Component):
 
     def __init__(self) -> None:
         super().__init__()
-        self.suspended = False  # once the node routes without the tree (node/strategies/adaptive)
+        self.suspended = False  # once the node has switched to mesh routing (node/strategies/adaptive)
 
     def status(self) -> TreeStatus:
         """Return this node's position in its tree."""
@@ -59,7 +59,7 @@ class TreeClass(Protocol):
 
 
 class NoTree(Tree):
-    """A single-node tree, for treeless routing."""
+    """A single-node tree, for mesh routing."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__()

@@ -153,7 +153,8 @@ class Part:
     def position_of(self, node: int) -> tuple[float, float] | None:
         """Return any host's present x and y (m), from an ideal location service. Needs "locations" in `uses`.
 
-        The result is None for a host that is absent from the movement, with a contact trace, and on real devices.
+        The result is None for a host that is absent from the movement, with a contact trace, and on real roaming
+        clients.
         """
         self.__require("locations")
         return self.__env.locate(int(node))
@@ -236,10 +237,10 @@ class Part:
         self.__check_declared(name, "phases")
         if (began := self.__began.pop((name, client), None)) is not None:
             seconds = round(self.now() - began, 6)
-            device = None if client is None else int(client)
+            roaming_client = None if client is None else int(client)
             text = None if outcome is None else str(outcome)
             self.__env.record(
-                "part_phase", part=self.__purpose, name=name, device=device, outcome=text, seconds=seconds
+                "part_phase", part=self.__purpose, name=name, device=roaming_client, outcome=text, seconds=seconds
             )
 
     # ---- the node's side

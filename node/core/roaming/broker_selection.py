@@ -1,4 +1,4 @@
-"""What a device knows of the brokers in range, for its keepalive and its choice of a broker (node/handoff/).
+"""What a client knows of the brokers in range, for its keepalive and its choice of a broker (node/handoff/).
 
 A broker is eligible after `hello_up` beacons, or for a moment after it has answered a solicitation (solicitation.py).
 """
@@ -51,7 +51,7 @@ class Candidate:
         self.slots = 0  # beacons sent since the first one received
         self.avoid_until = -math.inf
         self.backoff = MIN_BACKOFF
-        self.given_up_at = -math.inf  # its `heard_at` when the keepalive timed out, or the device's link changed
+        self.given_up_at = -math.inf  # its `heard_at` when the keepalive timed out, or the client's link changed
         self.answered_at = -math.inf  # when it last answered a solicitation
 
     @property
@@ -123,7 +123,7 @@ def _count_received(history: int, window: int) -> int:
 
 
 class BrokerSelector(Neighborhood):
-    """Tracks the brokers in range of a device."""
+    """Tracks the brokers in range of a client."""
 
     def __init__(self, endpoint: Radio) -> None:
         super().__init__()
@@ -181,11 +181,11 @@ class BrokerSelector(Neighborhood):
         candidate.beacon_at = candidate.entry.beacon_at = self._env.now()
 
     def on_available(self, sender: Peer) -> None:
-        """Note an answer to a solicitation, whichever device has asked."""
+        """Note an answer to a solicitation, whichever client has asked."""
         self._candidates[sender.node].answered_at = self._env.now()
 
     def on_link_up(self, current: NodeId | None) -> None:
-        """Forget which other brokers were in range or unresponsive, because the device may be in another cell."""
+        """Forget which other brokers were in range or unresponsive, because the client may be in another cell."""
         for node, candidate in self._candidates.items():
             candidate.avoid_until = -math.inf
             if node != current:
@@ -233,7 +233,7 @@ class BrokerSelector(Neighborhood):
         return candidate.peer
 
     def eligible(self, exclude: NodeId | None = None) -> list[BrokerStatus]:
-        """Return the brokers that a device may try."""
+        """Return the brokers that a client may try."""
         now = self._env.now()
         return [candidate.status(now) for candidate in self._eligible(now, exclude)]
 

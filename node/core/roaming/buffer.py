@@ -1,6 +1,6 @@
 """A send buffer for events, bounded in bytes and age.
 
-A broker has one for each device (cugola-murphy-picco-mobile-environment, section 4), and a device has one for its
+A broker has one for each client (cugola-murphy-picco-mobile-environment, section 4), and a client has one for its
 publications. On overflow, the flow with the most bytes loses its oldest event that is not in flight. Each flow has its
 own window, so the channel can let flows take turns (link/reliable/backlog.py).
 """
@@ -229,7 +229,7 @@ def _in_publisher_order(entries: list[Entry]) -> list[Entry]:
     return [by_source[source].pop() for source in sources]
 
 
-def record_dropped(env: Runtime, device: NodeId, entries: Sequence[Entry], reason: str) -> None:
-    """Record that a broker has dropped these events of a device."""
+def record_dropped(env: Runtime, client: NodeId, entries: Sequence[Entry], reason: str) -> None:
+    """Record that a broker has dropped these events of a client."""
     for entry in entries:
-        env.record("buffer_dropped", device=device, **record_fields(entry.event), reason=reason)
+        env.record("buffer_dropped", device=client, **record_fields(entry.event), reason=reason)

@@ -11,7 +11,7 @@ from roamcast.node.core.base import capacity
 from roamcast.node.core.base.interfaces import LocalNode, SessionRouter
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.types import DEVICE_PREFIX, NodeId
+from roamcast.node.types import SESSION_PREFIX, NodeId
 
 
 class _Expectation(NamedTuple):
@@ -20,7 +20,7 @@ class _Expectation(NamedTuple):
 
 
 def _hop(client: NodeId) -> str:
-    return f"{DEVICE_PREFIX}{client}-ahead"
+    return f"{SESSION_PREFIX}{client}-ahead"
 
 
 class ExpectedClients:
@@ -32,7 +32,7 @@ class ExpectedClients:
         self._endpoint = endpoint
         self._routing = routing
         self._changed = changed
-        self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
+        self._quota = capacity.FilterQuota(capacity.SESSION_FILTERS)
         self._clients: dict[NodeId, _Expectation] = {}
 
     def add(self, client: NodeId, filters: list[Filter], seconds: float) -> bool:

@@ -1,21 +1,21 @@
-"""The transfer of a handoff: a device's new broker B2 fetches the events that a previous broker B1 has buffered.
+"""The transfer of a handoff: a client's new broker B2 fetches the events that a previous broker B1 has buffered.
 
-The handoff protocol (node/handoff/) decides when B2 fetches, and when it serves the device. The steps are those of
+The handoff protocol (node/handoff/) decides when B2 fetches, and when it serves the client. The steps are those of
 JEDI's moveIn (cugola-murphy-picco-mobile-environment, section 4):
 
     1. B2 propagates the subscriptions, and buffers the events they bring   Sessions._on_want
     2. B2 asks B1 to stop (STOP)                                            fetch, _send_stop
     3. B1 stops buffering and removes the subscriptions                     _stop_session
     4. B1 forwards its buffer in batches (HANDED, FETCH)                    _send_batch, _accept_batch
-    5. B2 merges both buffers and serves the device                         _settle, serve
+    5. B2 merges both buffers and serves the client                         _settle, serve
 
 STOP follows the subscriptions through the tree's FIFO channels, so every event reaches at least one buffer. It takes
 the tree path to B1, and is flooded if that path is unknown, broken or silent. Replies take the reverse route.
 
-B1 keeps its events until a final FETCH confirms them, so a device can move on during a handoff. B2 recovers from any
-lost message by repeating STOP. If B2 serves the device without B1's buffer, backfill makes up for that.
+B1 keeps its events until a final FETCH confirms them, so a client can move on during a handoff. B2 recovers from any
+lost message by repeating STOP. If B2 serves the client without B1's buffer, backfill makes up for that.
 
-With `handoff = false`, only step 1 remains. B1 keeps its session until it expires, or until the device returns.
+With `handoff = false`, only step 1 remains. B1 keeps its session until it expires, or until the client returns.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -71,14 +71,14 @@ class Transfer:
 
 
 class Handoff:
-    """The new broker's state for one move of a device."""
+    """The new broker's state for one move of a client."""
 
     def __init__(self, session: Session, now: float, retry_delay: float) -> None:
         self.session = session
         self.started_at = now
-        # A copy, because the device may attach again meanwhile.
+        # A copy, because the client may attach again meanwhile.
         self.stop = wire.Stop(
-            session.device, session.epoch, session.attach_sequence, 0, session.token, session.previous_brokers, (), ()
+            session.client, session.epoch, session.attach_sequence, 0, session.token, session.previous_brokers, (), ()
         )
         self.transfers: dict[NodeId, Transfer] = {}  # by the broker that answers
         for previous in session.previous_brokers:
@@ -98,7 +98,7 @@ class Handoff:
 
     @property
     def has_gap(self) -> bool:
-        """Whether the buffer of the device's latest session is lost, or has yet to arrive."""
+        """Whether the buffer of the client's latest session is lost, or has yet to arrive."""
         outcomes = [transfer.outcome for transfer in self.transfers.values()]
         return self.session.is_replacement or (bool(outcomes) and outcomes[-1] != "fetched")
 
@@ -134,7 +134,7 @@ class SessionTable(Protocol):
     """The operations of `Sessions` that a handoff needs."""
 
     @property
-    def by_device(self) -> Mapping[NodeId, Session]: ...
+    def by_client(self) -> Mapping[NodeId, Session]: ...
     def serve(self, session: Session, waited: bool) -> None: ...
     def end(self, session: Session, reason: str) -> None: ...
     def release(self, session: Session, reason: str) -> list[Entry]: ...
@@ -166,9 +166,9 @@ class Handoffs:
         self._max_buffers = max(self._config.max_devices, MIN_BUFFERS)
         self._stopped: BoundedDict[NodeId, StoppedBuffer] = BoundedDict(self._max_buffers)
         self._seen_stops: SeenSet[wire.Stop] = SeenSet(MAX_SEEN_STOPS)
-        # The STOPs that this broker has sent along a tree path, by device and next hop.
+        # The STOPs that this broker has sent along a tree path, by client and next hop.
         self._unanswered: BoundedDict[tuple[NodeId, NodeId], wire.Stop] = BoundedDict(self._max_buffers)
-        # Drawn on first use, so that a network without devices consumes no random numbers here.
+        # Drawn on first use, so that a network without clients consumes no random numbers here.
         self._request_id: int | None = None
         self.hop_handlers: HopHandlers = {}
         self.routed_handlers: RoutedHandlers = {}
@@ -180,7 +180,7 @@ class Handoffs:
 
     # ---- the new broker
     def begin(self, session: Session) -> None:
-        """Start the handoff of a device whose filters are subscribed, if it needs one."""
+        """Start the handoff of a client whose filters are subscribed, if it needs one."""
         self.cancel(session)
         if not self._config.handoff:
             self._forgo(session)
@@ -189,7 +189,7 @@ class Handoffs:
             self._sessions.serve(session, False)
             return
         handoff = Handoff(session, self._env.now(), retry_delay=self._config.handoff_wait / 2)
-        self._active[session.device] = handoff
+        self._active[session.client] = handoff
         self._sessions.handoff_began(handoff)
 
     def fetch(self, handoff: Handoff) -> None:
@@ -201,7 +201,7 @@ class Handoffs:
             self._seek_adopter(handoff, self._local)
 
     def serve(self, handoff: Handoff) -> None:
-        """Serve the device, unless it is served already."""
+        """Serve the client, unless it is served already."""
         session = handoff.session
         self.fetch(handoff)
         if not self._is_active(handoff) or session.is_served:
@@ -216,7 +216,7 @@ class Handoffs:
         if handoff.transfers:
             self._env.record(
                 "handoff_wait_ended",
-                device=session.device,
+                device=session.client,
                 seconds=round(self._env.now() - handoff.started_at, 6),
                 timed_out=timed_out,
                 previous_brokers=len(handoff.transfers),
@@ -230,11 +230,11 @@ class Handoffs:
             layer.session_missed(session.hop, list(session.filters.values()), self._missed_since(session))
 
     def _missed_since(self, session: Session) -> float:
-        """Return the time (s) from which the device may lack events. Some were under way when it was last served."""
+        """Return the time (s) from which the client may lack events. Some were under way when it was last served."""
         return max(session.absent_since - REPAIR_WINDOW, self._env.now() - self._config.backfill_window)
 
     def _forgo(self, session: Session) -> None:
-        """Serve the device without its buffered events, and make it forget its previous sessions."""
+        """Serve the client without its buffered events, and make it forget its previous sessions."""
         if session.link is not None:
             for previous in session.previous_brokers:
                 self._channels.send([session.link], wire.Settled(previous.broker, previous.session))
@@ -242,7 +242,7 @@ class Handoffs:
 
     def cancel(self, session: Session) -> None:
         """Abandon the session's handoff. Partly fetched buffers remain at their brokers."""
-        handoff = self._active.pop(session.device, None)
+        handoff = self._active.pop(session.client, None)
         if handoff is not None:
             handoff.transfers.clear()  # frees the events; pending timers still refer to the handoff
 
@@ -280,7 +280,7 @@ class Handoffs:
                 action(handoff)
 
         seconds = self._search_time()
-        # Events that are backfilled before the device is served still get into their order.
+        # Events that are backfilled before the client is served still get into their order.
         self._env.call_later(seconds / 2, partial(if_unanswered, self._request_backfill))
         self._env.call_later(seconds, partial(if_unanswered, self._sessions.search_failed))
 
@@ -295,15 +295,15 @@ class Handoffs:
 
     def link_lost(self, neighbor: NodeId) -> None:
         """Report the STOPs that were waiting for an answer over the tree link to this neighbor."""
-        for (device, next_hop), message in list(self._unanswered.items()):
+        for (client, next_hop), message in list(self._unanswered.items()):
             if next_hop != neighbor:
                 continue
-            del self._unanswered[device, next_hop]
+            del self._unanswered[client, next_hop]
             way_here = message.route[:-1]
             if way_here:
                 self._send_status(message._replace(route=way_here), "astray")
-            elif device in self._active:
-                self._on_astray(self._active[device])
+            elif client in self._active:
+                self._on_astray(self._active[client])
 
     def _next_request_id(self) -> int:
         if self._request_id is None:
@@ -349,7 +349,7 @@ class Handoffs:
             self._settle(handoff, transfer, "abandoned")
 
     def _is_active(self, handoff: Handoff) -> bool:
-        return self._active.get(handoff.session.device) is handoff
+        return self._active.get(handoff.session.client) is handoff
 
     def _on_handed(self, previous_hop: NodeId, message: wire.Handed) -> None:
         if any(unwrap_event(event, 0.0) is None for event in message.events):  # may be nested too deeply to relay
@@ -462,7 +462,7 @@ class Handoffs:
     def _record(self, handoff: Handoff, transfer: Transfer, duplicates: int, late: bool) -> None:
         self._env.record(
             "handoff",
-            device=handoff.session.device,
+            device=handoff.session.client,
             previous_broker=transfer.broker,
             outcome=transfer.outcome,
             events=len(transfer.events),
@@ -514,8 +514,8 @@ class Handoffs:
 
     # ---- the previous broker
     def _apply_stop(self, message: wire.Stop) -> None:
-        """Apply a STOP to this broker's session or stopped buffer for the device."""
-        session = self._sessions.by_device.get(message.device)
+        """Apply a STOP to this broker's session or stopped buffer for the client."""
+        session = self._sessions.by_client.get(message.device)
         stopped = self._stopped.get(message.device)
         listed = any(previous.broker == self._local for previous in listed_in(message))
         known = session or stopped
@@ -527,7 +527,7 @@ class Handoffs:
             if listed:
                 self._send_status(message, "unknown")
         elif self._is_stale(message, known, listed):
-            self._endpoint.dropped("late")  # the device has moved on to this broker meanwhile
+            self._endpoint.dropped("late")  # the client has moved on to this broker meanwhile
         elif session is not None and session.origin is not None and session.epoch == message.epoch and not listed:
             self._send_status(message, "adopted", session.origin)
         else:
@@ -555,10 +555,10 @@ class Handoffs:
         events = self._sessions.release(session, "stopped")
         expires_at = self._env.now() + self._config.client_age
         stopped = StoppedBuffer(session.token, message.epoch, message.attach_sequence, events, expires_at)
-        evicted = self._stopped.put(session.device, stopped)
+        evicted = self._stopped.put(session.client, stopped)
         if evicted is not None:
-            oldest_device, oldest_buffer = evicted
-            self._drop(oldest_device, oldest_buffer, "evicted")
+            oldest_client, oldest_buffer = evicted
+            self._drop(oldest_client, oldest_buffer, "evicted")
         self._env.call_later(self._config.client_age, self._expire)
 
     def _hand_over(self, message: wire.Stop, listed: bool) -> None:
@@ -571,11 +571,11 @@ class Handoffs:
         elif stopped is not None:
             self._drop(message.device, self._stopped.pop(message.device), "unclaimed")
 
-    def _send_batch(self, stopped: StoppedBuffer, device: NodeId, request: int, serial: int, route: Route) -> None:
+    def _send_batch(self, stopped: StoppedBuffer, client: NodeId, request: int, serial: int, route: Route) -> None:
         """Send the batch that starts at `serial` back along `route`."""
         events = event_batch(stopped.events, serial, self._env.now(), self._batch_bytes())
         last = serial + len(events) >= len(stopped.events)
-        self._forward(wire.Handed(device, request, "events", serial, last, events, route[::-1]), 0)
+        self._forward(wire.Handed(client, request, "events", serial, last, events, route[::-1]), 0)
 
     def _batch_bytes(self) -> int:
         return BATCH_BYTES
@@ -598,7 +598,7 @@ class Handoffs:
             self._env.record("handed_over", device=message.device, to=new_broker, events=len(stopped.events))
 
     def reclaim(self, sender: Peer, message: wire.Attach) -> list[Entry]:
-        """Return the stopped buffer of a device that is back before its new broker has fetched it."""
+        """Return the stopped buffer of a client that is back before its new broker has fetched it."""
         stopped = self._stopped.pop(sender.node, None)
         if stopped is None:
             return []
@@ -614,18 +614,18 @@ class Handoffs:
 
     def stop(self) -> None:
         """Record all stopped buffers as dropped."""
-        for device, stopped in self._stopped.items():
-            self._drop(device, stopped, "broker_stopped")
+        for client, stopped in self._stopped.items():
+            self._drop(client, stopped, "broker_stopped")
 
     def _expire(self) -> None:
         now = self._env.now()
-        for device, stopped in list(self._stopped.items()):
+        for client, stopped in list(self._stopped.items()):
             if stopped.expires_at <= now + 1e-9:
-                del self._stopped[device]
-                self._drop(device, stopped, "expired")
+                del self._stopped[client]
+                self._drop(client, stopped, "expired")
 
-    def _drop(self, device: NodeId, stopped: StoppedBuffer, reason: str) -> None:
-        record_dropped(self._env, device, stopped.events, reason)
+    def _drop(self, client: NodeId, stopped: StoppedBuffer, reason: str) -> None:
+        record_dropped(self._env, client, stopped.events, reason)
 
     # ---- source routing over tree links
     def _route(self, previous_hop: NodeId, message: wire.Handed | wire.Fetch) -> bool:

@@ -36,7 +36,7 @@ class Move:
     def __init__(self, handoffs: Handoffs, handoff: Handoff) -> None:
         self._handoffs = handoffs
         self._handoff = handoff
-        self.client = handoff.session.device
+        self.client = handoff.session.client
         self.previous_brokers = list(handoff.transfers)
 
     @property
@@ -67,7 +67,7 @@ class ClientSessions(Protocol):
     expected: ExpectedClients
 
     @property
-    def by_device(self) -> Mapping[NodeId, Session]: ...
+    def by_client(self) -> Mapping[NodeId, Session]: ...
     def end(self, session: Session, reason: str) -> None: ...
 
 
@@ -108,11 +108,11 @@ class HandoffProtocol(Part):
     @property
     def clients(self) -> list[int]:
         """The roaming clients that have a session here, whether they are attached or not, sorted."""
-        return sorted(self.__sessions.by_device)
+        return sorted(self.__sessions.by_client)
 
     def session_of(self, client: int) -> SessionStatus | None:
         """Return the state of a client's session, or None if it has none here."""
-        session = self.__sessions.by_device.get(client)
+        session = self.__sessions.by_client.get(client)
         if session is None:
             return None
         return SessionStatus(tuple(session.filters.values()), session.link is not None, len(session.buffer))
@@ -125,11 +125,11 @@ class HandoffProtocol(Part):
         because the client's present broker does that. Returns False if the client has a session here, or if there is
         no room: the limits are those of the sessions.
         """
-        return client not in self.__sessions.by_device and self.__sessions.expected.add(client, list(filters), seconds)
+        return client not in self.__sessions.by_client and self.__sessions.expected.add(client, list(filters), seconds)
 
     def release(self, client: int) -> None:
         """End the session of a client that is not attached, if any. Its buffered events are lost."""
-        session = self.__sessions.by_device.get(client)
+        session = self.__sessions.by_client.get(client)
         if session is not None and session.link is None:
             self.__sessions.end(session, "released")
 

@@ -1,13 +1,13 @@
-"""The keepalive between a device and its broker: ALIVE, answered by SERVED.
+"""The keepalive between a client and its broker: ALIVE, answered by SERVED.
 
-The device probes periodically, and at once when a beacon is missing, events stall or its link has come up. It
+The client probes periodically, and at once when a beacon is missing, events stall or its link has come up. It
 retries until the silence is too unlikely for a broker in range, given the measured beacon loss.
 
-While it retries, the device asks other brokers to answer (solicitation.py). A needless move loses no event, so with
-such an alternative the device gives up sooner. On a saturated channel it does neither: queues explain a short silence
+While it retries, the client asks other brokers to answer (solicitation.py). A needless move loses no event, so with
+such an alternative the client gives up sooner. On a saturated channel it does neither: queues explain a short silence
 there, and a move adds to the load.
 
-ALIVE carries a digest of the device's filters. The channel of a device that only subscribes is idle, so nothing else
+ALIVE carries a digest of the client's filters. The channel of a client that only subscribes is idle, so nothing else
 would reveal that the two ends disagree.
 """
 
@@ -31,21 +31,21 @@ from roamcast.node.util.fsm import State, Transitions, transition
 
 ALIVE_BEACONS = 4  # beacon intervals between probes
 MAX_TRIES = 32  # per probe; about 5 s
-# A device leaves for a broker that has answered after at least this many unanswered tries, about 135 ms.
+# A client leaves for a broker that has answered after at least this many unanswered tries, about 135 ms.
 TRIES_WITH_ALTERNATIVE = 3
 # Its own broker must then be in range with at most this probability.
 NEEDLESS_MOVE_PROBABILITY = 1e-3
-# After the link has come up, the device has probably joined another cell. It then waits only this many seconds for its
+# After the link has come up, the client has probably joined another cell. It then waits only this many seconds for its
 # broker, which are a few round trips, before it leaves for one that has answered.
 WAIT_AFTER_LINK_UP = 0.01
-# Devices that miss the same beacon spread their probes over this share of `hello_interval`.
+# Clients that miss the same beacon spread their probes over this share of `hello_interval`.
 PROBE_JITTER = 0.1
 DIGEST_BYTES = 8
 MAX_MISMATCHES = 3  # consecutive; a single ALIVE may cross a change of filters
 
 
 class Phase(State):
-    IDLE = auto()  # the device is not attached
+    IDLE = auto()  # the client is not attached
     WAITING = auto()  # for the next probe
     PROBING = auto()
 
@@ -65,7 +65,7 @@ class _Target(NamedTuple):
 
 
 class Keepalive:
-    """Probes a device's broker, and calls `on_timeout` once if it stops answering.
+    """Probes a client's broker, and calls `on_timeout` once if it stops answering.
 
     `on_suspected` gets the broker whenever the first try of a probe has gone unanswered.
     """
@@ -139,7 +139,7 @@ class Keepalive:
             self._urgent_timeout = timeout
 
     def on_link_up(self) -> None:
-        """Probe anew, because earlier tries may not have left the device."""
+        """Probe anew, because earlier tries may not have left the client."""
         if self._target is not None:
             self._probe(follows_link_up=True)
 
@@ -246,7 +246,7 @@ def state_digest(filters: Iterable[FilterHash], served: bool) -> bytes:
 class DigestCheck:
     """A broker's count of digest mismatches during one attachment."""
 
-    position: int = 0  # of the channel, after the last message that changes the device's digest
+    position: int = 0  # of the channel, after the last message that changes the client's digest
     compared_at: float = -math.inf
     mismatches: int = 0
 

@@ -2,10 +2,10 @@
 
 STOP is flooded by broadcasts and records its route, like a route request of DSR (RFC 4728). HANDED and FETCH follow
 that route with per-hop acknowledgements. No FIFO channel keeps STOP behind the subscriptions and the events in transit,
-so the new broker gives them a head start. The device has heard both brokers, so the first STOP travels only three
+so the new broker gives them a head start. The client has heard both brokers, so the first STOP travels only three
 hops, as in an expanding ring search (RFC 3561, section 6.4).
 
-Buffered events are recovery (link/recovery_budget.py). A jam makes devices change their brokers, so the handoffs would
+Buffered events are recovery (link/recovery_budget.py). A jam makes clients change their brokers, so the handoffs would
 otherwise sustain it.
 """
 
@@ -49,7 +49,7 @@ class MeshHandoffs(Handoffs):
         self._neighbors = neighbors
         self._router = router
         self._budget = budget
-        self._waiting: BoundedDict[NodeId, wire.Handed] = BoundedDict(self._max_buffers)  # the latest, by device
+        self._waiting: BoundedDict[NodeId, wire.Handed] = BoundedDict(self._max_buffers)  # the latest, by client
         self.hop_handlers = {wire.StopFlood: self._on_stop_flood}
         self.routed_handlers = {
             wire.Handed: partial(self._on_routed, self._on_handed),
@@ -67,7 +67,7 @@ class MeshHandoffs(Handoffs):
         handler(route[-2], message)
 
     def _broadcasts(self) -> bool:
-        return self._routing.mode() != "tree"
+        return not self._routing.is_on_tree()
 
     def _flood(self, message: wire.Stop, previous_hop: NodeId | None, is_nearby: bool) -> None:
         if not self._broadcasts():

@@ -1,6 +1,6 @@
 """The base class of a roaming client's choice of a broker, and the radio that its services use.
 
-The built-in choice is in node/handoff/. The device knows only this class.
+The built-in choice is in node/handoff/. The client knows only this class.
 """
 
 from collections.abc import Callable
@@ -15,8 +15,8 @@ from roamcast.node.filters import Filter
 from roamcast.node.types import NodeId, SendFailure
 
 
-class RoamingDevice(Protocol):
-    """The interface of `Device` for its choice of a broker."""
+class SelectingNode(Protocol):
+    """The interface of `RoamingNode` for its choice of a broker."""
 
     @property
     def broker(self) -> NodeId | None: ...
@@ -57,12 +57,12 @@ class BrokerSelection(Part):
     @property
     def broker(self) -> int | None:
         """The broker that the client is attached to, or None."""
-        return self.__device.broker
+        return self.__node.broker
 
     @property
     def subscriptions(self) -> tuple[Filter, ...]:
         """The distinct filters of the client."""
-        return self.__device.filters()
+        return self.__node.filters()
 
     def brokers(self) -> list[BrokerStatus]:
         """Return the brokers that the client can attach to: they are in range, and have not refused it lately."""
@@ -79,16 +79,16 @@ class BrokerSelection(Part):
         With `announce`, the client first tells its broker, and waits up to 0.25 s for the answer. That broker then
         stops sending at once. No event is lost either way.
         """
-        self.__device.change_broker(to, announce)
+        self.__node.change_broker(to, announce)
 
     # ---- the node's side
-    def _attach_device(self, device: RoamingDevice, selector: BrokerSelector) -> None:
-        self.__device = device
+    def _attach_node(self, client: SelectingNode, selector: BrokerSelector) -> None:
+        self.__node = client
         self.__selector = selector
 
 
-class DeviceTransport:
-    """Implements `parts.part.Transport` for a device, which has neither relays nor fragments."""
+class SelectionTransport:
+    """Implements `parts.part.Transport` for a client, which has neither relays nor fragments."""
 
     def __init__(self, endpoint: Radio, selector: BrokerSelector) -> None:
         self._endpoint = endpoint

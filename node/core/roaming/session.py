@@ -1,4 +1,4 @@
-"""A broker's state for one device (cugola-murphy-picco-mobile-environment, section 4).
+"""A broker's state for one client (cugola-murphy-picco-mobile-environment, section 4).
 
 Routing treats a session as a named hop, like a local client.
 """
@@ -13,7 +13,7 @@ from roamcast.node.core.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.core.roaming.keepalive import DigestCheck
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker
 from roamcast.node.filters import Filter
-from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route
+from roamcast.node.types import SESSION_PREFIX, Epoch, LinkId, NodeId, Route
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import BufferedEvent, EventVersion, size_of, version_of
@@ -24,9 +24,9 @@ MAX_RECENT = 1024  # events remembered to detect duplicates from a previous brok
 
 
 class Phase(State):
-    """The progress of an attachment. The phase is kept while the device is away."""
+    """The progress of an attachment. The phase is kept while the client is away."""
 
-    REGISTERING = auto()  # the device sends its filters, until MOVE_IN
+    REGISTERING = auto()  # the client sends its filters, until MOVE_IN
     FETCHING = auto()  # waiting for the previous brokers
     SERVED_EARLY = auto()  # still registering, but served: the handoff of an earlier attachment has finished
     SERVED = auto()
@@ -41,19 +41,19 @@ TRANSITIONS: Transitions[Phase] = {
 
 
 class Session:
-    """One device at one broker. It is attached while `link` is set."""
+    """One client at one broker. It is attached while `link` is set."""
 
     def __init__(
-        self, endpoint: LocalNode, channels: ChannelManager, device: NodeId, epoch: Epoch, token: bytes
+        self, endpoint: LocalNode, channels: ChannelManager, client: NodeId, epoch: Epoch, token: bytes
     ) -> None:
         self._env = endpoint.env
         config = endpoint.config
         self._channels = channels
-        self.device = device
+        self.client = client
         self.epoch = epoch
-        self.token = token  # tells devices with the same id apart
+        self.token = token  # tells clients with the same id apart
         self.id: int = self._env.random.getrandbits(32) or 1
-        self.hop = f"{DEVICE_PREFIX}{device}"
+        self.hop = f"{SESSION_PREFIX}{client}"
         self.attach_sequence = 0
         self.link_token = 0
         self.previous_brokers: tuple[PreviousBroker, ...] = ()
@@ -61,17 +61,17 @@ class Session:
         self.link: LinkId | None = None
         self.heard_at = self.away_since = self._env.now()  # s
         self.alive_at = self.heard_at  # of its latest ALIVE or ATTACH
-        self.absent_since = self.heard_at  # when a broker last served the device before this attachment
-        self.resumed = False  # the device has returned to this session
-        self.origin: NodeId | None = None  # the stopped broker at which the device expects this session
+        self.absent_since = self.heard_at  # when a broker last served the client before this attachment
+        self.resumed = False  # the client has returned to this session
+        self.origin: NodeId | None = None  # the stopped broker at which the client expects this session
         self.is_transferred = False  # this broker is stopping, and a neighbor answers for the session
-        self.is_replacement = False  # the device had another session here, which a neighbor may have adopted
+        self.is_replacement = False  # the client had another session here, which a neighbor may have adopted
         self.filters: dict[bytes, Filter] = {}
         self.filter_bytes = 0  # encoded
         self.phase = Phase.REGISTERING
         self.digest_check = DigestCheck()
         self.registered: set[bytes] = set()  # hashes of the filters received since ATTACH
-        dropped = partial(record_dropped, self._env, device)
+        dropped = partial(record_dropped, self._env, client)
         self.buffer = Buffer(config, dropped)
         self._values = PendingValues(config.cache_bytes)  # stored ones, which a next broker has too
         self._value_bytes = config.client_buffer // 2  # the buffer's other half is for fresh events
@@ -90,13 +90,13 @@ class Session:
         return self.phase in (Phase.SERVED, Phase.SERVED_EARLY)
 
     def deliver(self, event: wire.Event, published_at: float | None = None, late: bool = False) -> bool:
-        """Queue an event for the device. Return False for a duplicate, or for the device's own event.
+        """Queue an event for the client. Return False for a duplicate, or for the client's own event.
 
-        `published_at` (s) is set for a delayed event, so that the device can check its subscriptions of that time.
+        `published_at` (s) is set for a delayed event, so that the client can check its subscriptions of that time.
         `late` means that newer events of the publisher may have been delivered already.
         """
         version = version_of(event)
-        if version in self._recent or event.source == self.device:
+        if version in self._recent or event.source == self.client:
             return False
         self._recent.put(version, None)
         self.buffer.expire(self._env.now())
@@ -156,7 +156,7 @@ class Session:
             self.buffer.sent(entry, self._serial, queued)
 
     def acknowledged(self) -> None:
-        """Handle an acknowledgement on the device's channel."""
+        """Handle an acknowledgement on the client's channel."""
         if self.link is not None:
             self.heard_at = self._env.now()
             self.buffer.acknowledged(self._channels.acknowledged_position(self.link))

@@ -1,4 +1,4 @@
-"""The broker's side of roaming: attachment, filters, publications and absence of devices.
+"""The broker's side of roaming: attachment, filters, publications and absence of clients.
 
 Source: cugola-murphy-picco-mobile-environment, section 4. The messages between brokers are in handoff.py.
 """
@@ -30,7 +30,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
 MAX_PATH = schema.bound("ATTACHED", "path")
-SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a device counts as away
+SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a client counts as away
 
 
 class Sessions(Component):
@@ -57,8 +57,8 @@ class Sessions(Component):
         self._routing = routing
         self._tree = tree
         self._layers = endpoint.layers
-        self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
-        self.by_device: dict[NodeId, Session] = {}
+        self._quota = capacity.FilterQuota(capacity.SESSION_FILTERS)
+        self.by_client: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
         self.is_stopping = False
@@ -74,12 +74,12 @@ class Sessions(Component):
         self.protocol = self._create_protocol(parts)
         self.hop_handlers = {
             **self.handoffs.hop_handlers,
-            **SolicitationResponder(endpoint, neighbors, self._accepts_devices).hop_handlers,
+            **SolicitationResponder(endpoint, neighbors, self._accepts_sessions).hop_handlers,
             wire.Attach: self._on_attach,
             wire.Alive: self._on_alive,
             wire.MoveOut: self._on_move_out,
         }
-        self.device_handlers: LinkHandlers = {
+        self.session_handlers: LinkHandlers = {
             wire.Want: self._on_want,
             wire.Unwant: self._on_unwant,
             wire.MoveIn: self._on_move_in,
@@ -95,20 +95,20 @@ class Sessions(Component):
         return cast(HandoffProtocol, protocol)
 
     def stop(self) -> None:
-        """Reset the attached devices, and record their buffered events as dropped."""
+        """Reset the attached clients, and record their buffered events as dropped."""
         for link, session in self.links.items():
-            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
-        for session in self.by_device.values():
-            record_dropped(self._env, session.device, session.buffer.clear(), "broker_stopped")
+            self._endpoint.unicast(session.client, wire.Reset(link.link_token))
+        for session in self.by_client.values():
+            record_dropped(self._env, session.client, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
 
-    def is_attached(self, device: Peer) -> bool:
-        session = self.by_device.get(device.node)
-        return session is not None and session.link is not None and session.epoch == device.epoch
+    def is_attached(self, client: Peer) -> bool:
+        session = self.by_client.get(client.node)
+        return session is not None and session.link is not None and session.epoch == client.epoch
 
-    def link_of(self, device: NodeId) -> LinkId | None:
-        """Return the channel of an attached device, or None."""
-        session = self.by_device.get(device)
+    def link_of(self, client: NodeId) -> LinkId | None:
+        """Return the channel of an attached client, or None."""
+        session = self.by_client.get(client)
         return None if session is None else session.link
 
     # ---- attaching
@@ -119,7 +119,7 @@ class Sessions(Component):
             return
         if not self._endpoint.limiter.allow("attachments"):
             return
-        session = self.by_device.get(sender.node)
+        session = self.by_client.get(sender.node)
         refused = self._refusal(sender, message, session)
         if refused:
             self._endpoint.dropped(f"attach_{refused}")
@@ -133,32 +133,32 @@ class Sessions(Component):
             session = None
         if session is None:
             session = Session(self._endpoint, self._channels, sender.node, sender.epoch, message.token)
-            self.by_device[sender.node] = self.hops[session.hop] = session
+            self.by_client[sender.node] = self.hops[session.hop] = session
             session.merge(self.handoffs.reclaim(sender, message))
         else:
             self._resume(session, message)
         self._open(session, message)
 
     def _is_forgone(self, session: Session, message: wire.Attach) -> bool:
-        """Return whether another broker has served the device since, so that the buffer would repeat its events."""
+        """Return whether another broker has served the client since, so that the buffer would repeat its events."""
         if self._config.handoff:
             return False
         own = (self._local, session.origin)
         return all(previous.broker not in own for previous in listed_in(message))
 
-    def _session_of(self, device: Peer, link_token: int) -> Session | None:
-        """Return the device's session, if its epoch and link token are current."""
-        session = self.by_device.get(device.node)
-        if session is None or session.epoch != device.epoch or session.link_token != link_token:
+    def _session_of(self, client: Peer, link_token: int) -> Session | None:
+        """Return the client's session, if its epoch and link token are current."""
+        session = self.by_client.get(client.node)
+        if session is None or session.epoch != client.epoch or session.link_token != link_token:
             return None
         return session
 
-    def _send_attached(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
+    def _send_attached(self, client: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
         path = () if refused else self._root_path()
-        self._endpoint.unicast(device, wire.Attached(message.link_token, session, refused, path))
+        self._endpoint.unicast(client, wire.Attached(message.link_token, session, refused, path))
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
-        """Return the reason why a device may not attach, or "" if it may."""
+        """Return the reason why a client may not attach, or "" if it may."""
         if "advertised" in self._endpoint.config.features():  # a handoff does not carry them
             return "advertisements"
         if self.is_stopping:
@@ -170,7 +170,7 @@ class Sessions(Component):
             return "identity"
         if session is None:
             return "" if self._make_room() else "full"
-        if self._is_silent(session):  # a stale or forged session must not lock the device out
+        if self._is_silent(session):  # a stale or forged session must not lock the client out
             return ""
         if message.token != session.token:
             return "identity"
@@ -179,17 +179,17 @@ class Sessions(Component):
             return "moved"
         return ""
 
-    def _accepts_devices(self) -> bool:
-        """Return whether a new device would get a session, if need be that of an absent one."""
+    def _accepts_sessions(self) -> bool:
+        """Return whether a new client would get a session, if need be that of an absent one."""
         if self.is_stopping or "advertised" in self._config.features():
             return False
         return len(self.links) < self._config.max_devices
 
     def _make_room(self) -> bool:
         """Return whether one more session fits, if need be in place of the one that has been away longest."""
-        if len(self.by_device) < self._config.max_devices:
+        if len(self.by_client) < self._config.max_devices:
             return True
-        away = [session for session in self.by_device.values() if session.link is None]
+        away = [session for session in self.by_client.values() if session.link is None]
         if away:
             longest_away = min(away, key=lambda session: session.away_since)
             self.end(longest_away, "evicted")
@@ -217,31 +217,31 @@ class Sessions(Component):
         session.enter(Phase.REGISTERING)
         session.registered = set()
         session.digest_check = DigestCheck()
-        session.link = LinkId.between(local, session.device, message.link_token)
+        session.link = LinkId.between(local, session.client, message.link_token)
         self.links[session.link] = session
         self._channels.open(session.link, session, owner=self)
         self._env.record(
             "session_opened",
-            device=session.device,
+            device=session.client,
             epoch=session.epoch,
             attach_sequence=session.attach_sequence,
             resumed=session.resumed,
             previous_brokers=[previous.broker for previous in session.previous_brokers],
         )
-        self._send_attached(session.device, message, session.id)
+        self._send_attached(session.client, message, session.id)
         for previous in own_sessions:
             if previous.session != session.id:
                 self._channels.send([session.link], wire.Settled(previous.broker, previous.session))
         self._schedule_sweep()
 
     def adopt(self, message: wire.Session) -> Session | None:
-        """Return a new session for the absent device of a stopping neighbor, or None if there is no room."""
+        """Return a new session for the absent client of a stopping neighbor, or None if there is no room."""
         if not self._make_room():
             return None
         session = Session(self._endpoint, self._channels, message.device, message.epoch, message.token)
         session.attach_sequence = message.attach_sequence
         session.origin = message.origin
-        self.by_device[session.device] = self.hops[session.hop] = session
+        self.by_client[session.client] = self.hops[session.hop] = session
         self._schedule_sweep()
         return session
 
@@ -251,11 +251,11 @@ class Sessions(Component):
             self._env.call_later(self._config.hello_interval, self._sweep)
 
     def _root_path(self) -> Route:
-        """Return this broker's position in the tree, which the device passes to its next broker."""
+        """Return this broker's position in the tree, which the client passes to its next broker."""
         return self._tree.path_to_root()[:MAX_PATH]
 
     def _on_move_in(self, link: LinkId, message: wire.MoveIn) -> None:
-        """Start the handoff. All of the device's filters have been subscribed by now."""
+        """Start the handoff. All of the client's filters have been subscribed by now."""
         session = self.links[link]
         if not session.is_registering:
             self._endpoint.dropped("misplaced")
@@ -264,20 +264,20 @@ class Sessions(Component):
         self._unsubscribe(session, outdated)
         session.enter(Phase.SERVED if session.is_served else Phase.FETCHING)
         session.absent_since = self._env.now() - min(message.absence / 1000, self._config.client_age)
-        self.expected.remove(session.device)
+        self.expected.remove(session.client)
         self.handoffs.begin(session)
 
     def handoff_began(self, handoff: Handoff) -> None:
-        move = self._moves[handoff.session.device] = Move(self.handoffs, handoff)
+        move = self._moves[handoff.session.client] = Move(self.handoffs, handoff)
         self.protocol.on_client_arrived(move)
 
     def fetch_ended(self, handoff: Handoff, previous_broker: NodeId, outcome: str) -> None:
-        move = self._moves.get(handoff.session.device)
+        move = self._moves.get(handoff.session.client)
         if move is not None:  # or else the protocol has just released the session
             self.protocol.on_fetch_ended(move, previous_broker, outcome)
 
     def search_failed(self, handoff: Handoff) -> None:
-        self.protocol.on_search_failed(self._moves[handoff.session.device])
+        self.protocol.on_search_failed(self._moves[handoff.session.client])
 
     def link_lost(self, link: LinkId) -> None:
         self.handoffs.link_lost(link.other_end(self._local))
@@ -299,7 +299,7 @@ class Sessions(Component):
 
     # ---- filters and publications
     def subscriptions(self) -> list[tuple[str, Filter]]:
-        """Return every (hop, filter), including those of absent and expected devices."""
+        """Return every (hop, filter), including those of absent and expected clients."""
         pairs = self.expected.subscriptions()
         for hop, session in self.hops.items():
             for subscription in session.filters.values():
@@ -351,16 +351,16 @@ class Sessions(Component):
             session.digest_check.position = self._channels.sent_position(link)
 
     def _admits(self, session: Session, subscription: Filter) -> bool:
-        """Return whether one more filter fits. At the broker's limits, larger sessions of absent devices give way."""
+        """Return whether one more filter fits. At the broker's limits, larger sessions of absent clients give way."""
         if len(session.filters) >= capacity.FILTERS_PER_CLIENT:
             self._endpoint.limiter.limit_reached(
-                "device_filters", capacity.FILTERS_PER_CLIENT, f"device {session.device}"
+                "device_filters", capacity.FILTERS_PER_CLIENT, f"device {session.client}"
             )
             return False
         while exceeded := self._quota.exceeded_by(subscription):
             unit, limit = exceeded
-            self._endpoint.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
-            away = (other for other in self.by_device.values() if other.link is None)
+            self._endpoint.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.client}")
+            away = (other for other in self.by_client.values() if other.link is None)
             largest = max([session, *away], key=lambda other: other.filter_bytes)
             if largest is session:
                 return False
@@ -385,7 +385,7 @@ class Sessions(Component):
         event = message.event
         if type(event) is not wire.Event or not session.is_served:
             self._endpoint.dropped("misplaced")
-        elif (event.source, event.epoch, event.hop_count) != (session.device, session.epoch, 0):
+        elif (event.source, event.epoch, event.hop_count) != (session.client, session.epoch, 0):
             self._endpoint.dropped("wrong_publisher")
         else:
             self._routing.publish(event)
@@ -423,38 +423,38 @@ class Sessions(Component):
         self._endpoint.reply(sender.node, wire.MovedOut(message.link_token))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        """Handle a message from the channel of a device."""
+        """Handle a message from the channel of a client."""
         if not self._layers.admit(message, link.other_end(self._local)):
             return
-        handler = self.device_handlers.get(type(message))
+        handler = self.session_handlers.get(type(message))
         if handler is None:
             self._endpoint.dropped("misplaced")
         else:
             handler(link, message)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        """Ignore retransmissions: keepalives decide whether a device is away."""
+        """Ignore retransmissions: keepalives decide whether a client is away."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self._mark_away(self.links[link], reason)
 
     def detach_all(self) -> None:
-        """Reset the attached devices, and keep their sessions."""
+        """Reset the attached clients, and keep their sessions."""
         for link, session in list(self.links.items()):
-            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
+            self._endpoint.unicast(session.client, wire.Reset(link.link_token))
             self._mark_away(session, "broker_stopping")
 
     def _mark_away(self, session: Session, reason: str) -> None:
-        """Close the channel, and buffer the device's events until it attaches again."""
+        """Close the channel, and buffer the client's events until it attaches again."""
         if session.link is None:
             return
         self._close_channel(session)
         session.away_since = self._env.now()
-        self._env.record("session_suspended", device=session.device, reason=reason, events=len(session.buffer))
+        self._env.record("session_suspended", device=session.client, reason=reason, events=len(session.buffer))
         if not session.filters and not session.buffer:
             self.end(session, "idle")
         # Later, because callers still iterate over the sessions, and the protocol may release one.
-        self._env.call_later(0.0, partial(self.protocol.on_client_left, session.device, reason))
+        self._env.call_later(0.0, partial(self.protocol.on_client_left, session.client, reason))
 
     def _close_channel(self, session: Session) -> None:
         if session.link is not None:
@@ -467,10 +467,10 @@ class Sessions(Component):
         return self._env.now() - session.heard_at > SILENT_ALIVES * ALIVE_BEACONS * self._config.hello_interval
 
     def _sweep(self) -> None:
-        """Time out silent devices, and expire events and sessions. Runs while there are sessions."""
+        """Time out silent clients, and expire events and sessions. Runs while there are sessions."""
         now = self._env.now()
         config = self._config
-        for session in list(self.by_device.values()):
+        for session in list(self.by_client.values()):
             session.buffer.expire(now)
             lapsed = now - session.alive_at > MAX_KEEPALIVE_INTERVALS * config.hello_interval
             if session.link is not None and (lapsed or self._is_silent(session)):
@@ -479,7 +479,7 @@ class Sessions(Component):
                 self._mark_away(session, "superseded")  # a former owner of the link's id has closed it late
             elif session.link is None and now - session.away_since >= config.client_age:
                 self.end(session, "expired")
-        self._sweep_scheduled = bool(self.by_device)
+        self._sweep_scheduled = bool(self.by_client)
         if self._sweep_scheduled:
             self._env.call_later(config.hello_interval, self._sweep)
 
@@ -487,22 +487,22 @@ class Sessions(Component):
     def end(self, session: Session, reason: str) -> None:
         """End a session and drop its buffered events."""
         entries = self.release(session, reason)
-        record_dropped(self._env, session.device, entries, reason)
+        record_dropped(self._env, session.client, entries, reason)
 
     def release(self, session: Session, reason: str) -> list[Entry]:
         """End a session and return its buffered events."""
         link = session.link
         self._close_channel(session)
         if link is not None and reason != "left":
-            # The device has probably gone, and the radio's retries would hold up the handover of its events.
-            self._endpoint.send_once(session.device, wire.Reset(link.link_token))
+            # The client has probably gone, and the radio's retries would hold up the handover of its events.
+            self._endpoint.send_once(session.client, wire.Reset(link.link_token))
         self._unsubscribe(session, list(session.filters))
-        del self.by_device[session.device], self.hops[session.hop]
+        del self.by_client[session.client], self.hops[session.hop]
         self.handoffs.cancel(session)
-        self._moves.pop(session.device, None)
+        self._moves.pop(session.client, None)
         self._env.record(
             "session_closed",
-            device=session.device,
+            device=session.client,
             attach_sequence=session.attach_sequence,
             reason=reason,
             events=len(session.buffer),

@@ -1,10 +1,10 @@
-"""A device asks the brokers in range to answer, so that it need not wait for their beacons. Times are in seconds.
+"""A client asks the brokers in range to answer, so that it need not wait for their beacons. Times are in seconds.
 
 SOLICIT and AVAILABLE work like the router solicitation and advertisement of IPv6 (RFC 4861, sections 6.2.6 and 6.3.7).
-Both are broadcasts, so one exchange serves a whole crowd of devices:
+Both are broadcasts, so one exchange serves a whole crowd of clients:
 
-- A device asks a few times in quick succession. If it has no broker, it then asks at the pace of beacons, because
-  those of a broker may have backed off. It skips a turn if another device has just asked, or a broker has just
+- A client asks a few times in quick succession. If it has no broker, it then asks at the pace of beacons, because
+  those of a broker may have backed off. It skips a turn if another client has just asked, or a broker has just
   answered.
 - A broker answers after a random delay, once for all who have asked meanwhile. It stays silent if several other brokers
   have answered first, as in Trickle (RFC 6206).
@@ -19,25 +19,25 @@ from roamcast.node.core.base.interfaces import Broadcaster, Neighborhood
 from roamcast.node.environment import Timer
 from roamcast.node.types import Peer
 
-# A device waits this many seconds after each SOLICIT of a search.
+# A client waits this many seconds after each SOLICIT of a search.
 PAUSES = (0.04, 0.08, 0.16, 0.32, 0.64)
 # In a new cell, the search begins with a shorter pause: with a key, the first SOLICIT only starts the handshakes.
 # It also lasts longer, because the carrier can come a second or two before the cell passes frames.
 PAUSES_IN_NEW_CELL = (0.01, *PAUSES, 1.28, 2.56, 5.12)
-# Without a broker, a device then asks after this share of `hello_interval`, which is at every second poll.
+# Without a broker, a client then asks after this share of `hello_interval`, which is at every second poll.
 REPEAT_PAUSE = 0.75
-# A device does not ask within this many seconds after another device, whose answers it will hear too.
+# A client does not ask within this many seconds after another client, whose answers it will hear too.
 HOLD_OFF = 0.05
 # The answers are spread over this many seconds per broker in the neighborhood, which is a few frames at 1 Mbit/s.
 ANSWER_SLOT = 0.004
-# They are spread over at most this many seconds, because a device may hear only one broker of a dense neighborhood.
+# They are spread over at most this many seconds, because a client may hear only one broker of a dense neighborhood.
 MAX_ANSWER_DELAY = 0.06
-# A broker cancels its answer once it has heard this many others, which give the device enough choice.
+# A broker cancels its answer once it has heard this many others, which give the client enough choice.
 ENOUGH_ANSWERS = 3
 
 
 class Solicitor:
-    """A device's search for brokers. `has_answer()` returns whether a usable broker has just answered."""
+    """A client's search for brokers. `has_answer()` returns whether a usable broker has just answered."""
 
     def __init__(self, endpoint: Broadcaster, has_answer: Callable[[], bool]) -> None:
         self._has_answer = has_answer
@@ -74,7 +74,7 @@ class Solicitor:
             self._timer = None
 
     def overheard(self) -> None:
-        """Note another device's SOLICIT."""
+        """Note another client's SOLICIT."""
         self._overheard_at = self._env.now()
 
     def _solicit(self, turn: int) -> None:
@@ -88,21 +88,21 @@ class Solicitor:
             self._endpoint.broadcast(wire.Solicit())
 
     def _take_turn(self, hold_off: float) -> bool:
-        """Return whether a SOLICIT is needed now. That of another device serves for `hold_off` seconds."""
+        """Return whether a SOLICIT is needed now. That of another client serves for `hold_off` seconds."""
         self._turn_at = self._env.now()
         has_overheard = self._env.now() - self._overheard_at < hold_off
         return not has_overheard and not self._has_answer()
 
 
 class SolicitationResponder(Component):
-    """A broker's answers to SOLICIT. `accepts_devices()` returns whether the broker would serve one more."""
+    """A broker's answers to SOLICIT. `accepts_sessions()` returns whether the broker would serve one more."""
 
-    def __init__(self, endpoint: Broadcaster, neighbors: Neighborhood, accepts_devices: Callable[[], bool]) -> None:
+    def __init__(self, endpoint: Broadcaster, neighbors: Neighborhood, accepts_sessions: Callable[[], bool]) -> None:
         super().__init__()
         self._endpoint = endpoint
         self._env = endpoint.env
         self._neighbors = neighbors
-        self._accepts_devices = accepts_devices
+        self._accepts_sessions = accepts_sessions
         self._is_pending = False
         self._other_answers = 0  # since the pending answer was scheduled
         self.hop_handlers = {wire.Solicit: self._on_solicit, wire.Available: self._on_available}
@@ -121,6 +121,6 @@ class SolicitationResponder(Component):
 
     def _answer(self) -> None:
         self._is_pending = False
-        is_useful = self._other_answers < ENOUGH_ANSWERS and self._accepts_devices()
+        is_useful = self._other_answers < ENOUGH_ANSWERS and self._accepts_sessions()
         if is_useful and self._endpoint.limiter.allow("solicitation_answers"):
             self._endpoint.broadcast(wire.Available())

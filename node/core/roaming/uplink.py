@@ -1,4 +1,4 @@
-"""A device's substitute for routing: its clients' filters and publications, and one channel to a broker.
+"""A client's substitute for routing: its clients' filters and publications, and one channel to a broker.
 
 Each new broker receives all filters. A publication is buffered until a broker has acknowledged it. Filters beyond any
 broker's capacity are denied locally, because requesting them could overflow the channel at every attachment.
@@ -30,7 +30,7 @@ class Delivery(Protocol):
 
 
 class Uplink:
-    """The router that a device's local clients use."""
+    """The router that a client's local clients use."""
 
     def __init__(self, endpoint: LocalNode, channels: ChannelManager, delivery: Delivery) -> None:
         self._env = endpoint.env
@@ -40,7 +40,7 @@ class Uplink:
         self._table = SubscriptionTable()
         self._seen = SeenEvents(self._env.now, config.signatures)
         self._outbox = Buffer(config, self._record_dropped)
-        self._link: LinkId | None = None  # the channel, while the device is attached
+        self._link: LinkId | None = None  # the channel, while the client is attached
         self._serving = False
         self._denied: dict[bytes, None] = {}  # by the current broker, in retry order
         self._retry_interval = RETRY_BEACONS * config.hello_interval  # s
@@ -61,7 +61,7 @@ class Uplink:
 
     # ---- the channel
     def open(self, link: LinkId, served_at: float) -> None:
-        """Send all filters to a new broker, followed by MOVE_IN. The device was last served at `served_at` (s)."""
+        """Send all filters to a new broker, followed by MOVE_IN. The client was last served at `served_at` (s)."""
         self._link = link
         self._denied.clear()
         self._requested.clear()
@@ -161,7 +161,7 @@ class Uplink:
     def receive(self, buffered: BufferedEvent, late: bool = False) -> bool:
         """Deliver an event to the matching clients. Return False for a duplicate.
 
-        A durable subscriber may lack a stored event that the device has seen, so its own cursor decides.
+        A durable subscriber may lack a stored event that the client has seen, so its own cursor decides.
         """
         event, published_at = buffered
         is_new = self._seen.add_if_new(*key_of(event), published_at)

@@ -28,7 +28,7 @@ from roamcast.node.filters import (
 )
 from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.filters.location.locator import Locator
-from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.types import SESSION_PREFIX, EventId
 from roamcast.node.wire.events import AnyEvent, id_text, key_of, record_fields, untagged
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions, default_key, is_best_effort, options_of
 
@@ -113,8 +113,8 @@ class LocalClients:
         """
         if not 0 < len(client) <= MAX_NAME:
             raise RequestError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
-        if client.startswith(DEVICE_PREFIX):
-            raise RequestError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
+        if client.startswith(SESSION_PREFIX):
+            raise RequestError(f"client: found {client!r}; use a name without {SESSION_PREFIX}, which is for sessions")
         if client in self._clients:
             raise RequestError(f"client {client!r} is already attached; use another name, or detach it first")
         if len(self._clients) >= capacity.CLIENTS:

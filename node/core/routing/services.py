@@ -1,4 +1,4 @@
-"""The bases of treeless and plug-in strategies, which have the services of a part."""
+"""The bases of mesh and plug-in strategies, which have the services of a part."""
 
 from random import Random
 

@@ -80,9 +80,9 @@ class Strategy(Component):
         self.table = ctx.table
         self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
 
-    def mode(self) -> str:
-        """Return how this node forwards events at present: "tree" or "broadcast"."""
-        return "tree" if self.uses_tree else "broadcast"
+    def is_on_tree(self) -> bool:
+        """Return whether this node now forwards events along the tree, and not by mesh routing."""
+        return self.uses_tree
 
     # ---- neighbors
     def tracks_links(self) -> bool:
@@ -145,10 +145,10 @@ class Strategy(Component):
             self.table.remove(client, key)
 
     def session_missed(self, hop: str, since: float) -> None:
-        """Recover the events since a time (s) for a device whose buffer is missing, where backfill has no tree."""
+        """Recover the events since a time (s) for a client whose buffer is missing, where backfill has no tree."""
 
     def publish(self, event: AnyEvent) -> None:
-        """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
+        """Publish a local client's event. A client may resend an unconfirmed event; it is published only once."""
         raise NotImplementedError
 
     def notify_layers(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:

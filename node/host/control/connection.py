@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.routing.local_clients import RequestError, StorageUnavailableError
-from roamcast.node.device import Device
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.filters.location.attributes import destination_attributes, parse_point, restrict, split_location
@@ -30,6 +29,7 @@ from roamcast.node.layers.durable.participant import STORAGE_ADVICE
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import Update
 from roamcast.node.layers.signatures import SIGNATURE_BYTES
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.storage import StorageError
 from roamcast.node.types import LinkId
@@ -54,7 +54,7 @@ LINGER = 1.0  # s for which a program may still read why its connection ends
 class Server(Protocol):
     """The parts of `server.Programs` that its connections share."""
 
-    broker: Broker | Device
+    broker: Broker | RoamingNode
     tick: Callable[[], object]
     records: RecordLog | None
     limiter: RateLimiter
@@ -330,7 +330,7 @@ class Connection:
     def _settle(self, deadline: float, targets: dict[LinkId, int]) -> None:
         """Reply once every tree neighbor has acknowledged the current subscriptions, or at the deadline."""
         broker = self._broker
-        if isinstance(broker, Device):
+        if isinstance(broker, RoamingNode):
             raise RequestError("this host is a roaming client, which cannot settle; subscribe without it")
         routing = broker.core.tree_routing
         for link in routing.links:
@@ -409,7 +409,7 @@ class Connection:
         return None if carrier is None else carrier.retained
 
     def denied(self, subscription: Filter) -> None:
-        """Report a subscription that the device's broker has denied, unless the queue is full."""
+        """Report a subscription that the roaming client's broker has denied, unless the queue is full."""
         if self._queued_bytes <= MAX_QUEUED_BYTES:
             self._enqueue(encode({"denied": str(subscription)}))
 
@@ -504,7 +504,7 @@ def _abridged(error: str) -> str:
     return error if len(error) <= MAX_ERROR_LENGTH else f"{error[:half]} ... {error[-half:]}"
 
 
-def _refuse_oversized(broker: Broker | Device, attributes: dict[str, object], payload: bytes) -> None:
+def _refuse_oversized(broker: Broker | RoamingNode, attributes: dict[str, object], payload: bytes) -> None:
     """Raise RequestError if the event is too large to forward, or FilterError if its attributes are invalid."""
     config = broker.config
     limit = config.channel_queue

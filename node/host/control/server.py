@@ -17,7 +17,6 @@ from typing import Any
 
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.routing.local_clients import RequestError
-from roamcast.node.device import Device
 from roamcast.node.filters import Filter
 from roamcast.node.host import DaemonError
 from roamcast.node.host.control import paths
@@ -28,6 +27,7 @@ from roamcast.node.host.files import file_lock
 from roamcast.node.host.reactor import READ, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.recording.record_kinds import CONTROL_CONNECTIONS
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.util.ratelimit import RateLimiter
 
 CLIENT_PREFIX = "local-"  # followed by the connection's number
@@ -44,7 +44,7 @@ class Programs:
     """
 
     def __init__(
-        self, broker: Broker | Device, tick: Callable[[], object], records: RecordLog | None, totals: Totals | None
+        self, broker: Broker | RoamingNode, tick: Callable[[], object], records: RecordLog | None, totals: Totals | None
     ) -> None:
         self.broker = broker
         self.tick = tick
@@ -52,7 +52,7 @@ class Programs:
         self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must be reproducible from the journal
         self.callbacks = CallbackGroup()
         self.connections: dict[str, Connection] = {}  # by the name of the attached client
-        if isinstance(broker, Device):
+        if isinstance(broker, RoamingNode):
             broker.on_denied = self._denied
         self._totals = totals or Totals(broker.local.node)
 
@@ -77,7 +77,7 @@ class ControlServer(Programs):
     def __init__(
         self,
         path: Path,
-        broker: Broker | Device,
+        broker: Broker | RoamingNode,
         tick: Callable[[], object],
         records: RecordLog | None = None,
         totals: Totals | None = None,

@@ -6,8 +6,9 @@ from typing import Any
 from roamcast.node import __version__, schema
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.reliable.channel import Channel
-from roamcast.node.device import Device
+from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.host.network.problems import Problem, shared_id
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import LOG_INTERVAL
@@ -83,7 +84,7 @@ class Totals:
         return sorted([node for node, seen_at in self._shared_ids.items() if now - seen_at < SHARED_ID_LIFETIME])
 
 
-def node_status(node: Broker | Device, totals: Totals, records_lost: int) -> dict[str, Any]:
+def node_status(node: Broker | RoamingNode, totals: Totals, records_lost: int) -> dict[str, Any]:
     """Return the status, except for the queues of local clients."""
     now = node.endpoint.env.now() * node.config.time_scale
     sent, received, dropped = node.endpoint.traffic.unreported()
@@ -122,7 +123,7 @@ def _broker_topology(broker: Broker, totals: Totals) -> dict[str, Any]:
     tree = broker.tree.status()
     return {
         "role": "broker",
-        "mode": broker.routing.mode(),
+        "mode": mode_of(broker.routing),
         "left_tree": _left_tree(broker, totals),
         "neighbors": [_neighbor(broker, neighbor, totals) for neighbor in sorted(broker.neighbors.two_way)],
         "unheard_by": sorted(broker.neighbors.unheard_by()),
@@ -142,7 +143,7 @@ def _left_tree(broker: Broker, totals: Totals) -> dict[str, Any] | None:
     return {"seconds_ago": seconds_ago, "cause": totals.left_tree["cause"], "neighbor": totals.left_tree["neighbor"]}
 
 
-def _device_topology(device: Device) -> dict[str, Any]:
+def _device_topology(device: RoamingNode) -> dict[str, Any]:
     return {
         "role": "device",
         "mode": None,
@@ -172,14 +173,14 @@ def _neighbor(broker: Broker, neighbor: NodeId, totals: Totals) -> dict[str, Any
     }
 
 
-def _subscriptions(node: Broker | Device) -> list[dict[str, str]]:
+def _subscriptions(node: Broker | RoamingNode) -> list[dict[str, str]]:
     subscriptions = node.clients.subscriptions()
     limit = MAX_LISTED_CHARACTERS // max(len(subscriptions), 1)
     texts = ((client, str(subscription)) for client, subscription in subscriptions)
     return [{"client": client, "filter": text[:limit] + "..." * (len(text) > limit)} for client, text in texts]
 
 
-def _queue(node: Broker | Device, channel: Channel) -> dict[str, Any]:
+def _queue(node: Broker | RoamingNode, channel: Channel) -> dict[str, Any]:
     return {
         "neighbor": channel.peer,
         "messages": len(channel.backlog) + len(channel.queue) + len(channel.in_flight),
@@ -187,3 +188,8 @@ def _queue(node: Broker | Device, channel: Channel) -> dict[str, Any]:
         "delay": round(channel.backlog.delay(node.endpoint.env.now()) * node.config.time_scale, 3),
         "filters": len(node.routing.table.filters_of(channel.link)) if isinstance(node, Broker) else 0,
     }
+
+
+def mode_of(routing: Strategy) -> str:
+    """Return the documented name of the way in which a broker now forwards events."""
+    return "tree" if routing.is_on_tree() else "broadcast"

@@ -56,7 +56,7 @@ class Backfill(Layer):
         self._sender.offer(link, missed, since)
 
     def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
-        """Give a device the stored events, and ask the tree for the rest. The device drops those that it has."""
+        """Give a client the stored events, and ask the tree for the rest. The client drops those that it has."""
 
         def deliver_stored() -> None:
             for entry in self._recent.missed(None, filters, since):

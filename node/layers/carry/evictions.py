@@ -1,4 +1,4 @@
-"""A device's side of EVICTED: the notices for retained values that its broker has dropped."""
+"""A roaming client's side of EVICTED: the notices for retained values that its broker has dropped."""
 
 from roamcast.node import wire
 from roamcast.node.core.base.layer import Layer
@@ -15,7 +15,7 @@ class EvictionNotices(Layer):
         super().__init__()
         self._clients = clients
         self._reported: SeenSet[tuple[str, EventId]] = SeenSet(MAX_EVICTED)
-        self.device_handlers = {wire.Evicted: self._evicted_received}
+        self.session_handlers = {wire.Evicted: self._evicted_received}
 
     def _evicted_received(self, link: LinkId, message: wire.Evicted) -> None:
         clients: dict[bytes, list[str]] = {}

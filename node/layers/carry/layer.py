@@ -114,7 +114,7 @@ class Carrying(Layer):
         for event in retained.evicted(filters):
             self._broker.clients.report_eviction(hop, event)
         if session := self._broker.sessions.hops.get(hop):
-            self._notify_device(session, retained.evicted(filters))
+            self._notify_client(session, retained.evicted(filters))
 
     def _schedule_eviction(self, event: AnyEvent) -> None:
         """Tell the matching durable subscribers of an evicted retained value, once the store has made its room."""
@@ -127,10 +127,10 @@ class Carrying(Layer):
         for client in clients.subscribers(event.attributes, self._env.now()):
             clients.report_eviction(client, untagged(event))
         for session in self._broker.sessions.links.values():
-            self._notify_device(session, [event])
+            self._notify_client(session, [event])
 
-    def _notify_device(self, session: Session, evicted: Iterable[AnyEvent]) -> None:
-        """Tell a served device of the evicted values that it wants. Each attachment repeats all of them."""
+    def _notify_client(self, session: Session, evicted: Iterable[AnyEvent]) -> None:
+        """Tell a served roaming client of the evicted values that it wants. Each attachment repeats all of them."""
         if session.link is None or not session.is_served or not self._broker.links.accepts_control(session.link):
             return
         wanted = []
@@ -142,14 +142,15 @@ class Carrying(Layer):
             self._broker.links.send([session.link], wire.Evicted(tuple(wanted[-MAX_EVICTED:])))
 
     def session_served(self, hop: str, timed_out: bool) -> None:
-        """Send carried events to a device that has just attached. The device drops those that it has seen.
+        """Send carried events to a roaming client that has just attached. The client drops those that it has seen.
 
-        After a prompt handoff, the device comes from this partition and has nearly all. Under load, that must suffice.
+        After a prompt handoff, the roaming client comes from this partition and has nearly all. Under load, that must
+        suffice.
         """
         if self.carrier is None:
             return
         session = self._broker.sessions.hops[hop]
-        self._notify_device(session, self.carrier.retained.evicted(session.filters.values()))
+        self._notify_client(session, self.carrier.retained.evicted(session.filters.values()))
         if session.previous_brokers and not timed_out and self.carrier.is_loaded():
             return
         room = self._broker.config.client_buffer // 2 - session.buffer.bytes  # the other half is for fresh events

@@ -7,6 +7,6 @@ docs/development/durable-subscriptions.md has the design.
 - At the subscriber: subscriber.py has a stream.py for each publisher. A stream consists of a cursor.py, a
   reorder_buffer.py, a fetcher.py and a log_end.py. scheduler.py paces the requests of all streams.
 - own_filters.py has the versions of a subscriber's filters, which filter_spread.py brings to the publishers.
-- participant.py joins both sides in a broker or device, and sends the node's heartbeats.
+- participant.py joins both sides in a broker or roaming client, and sends the node's heartbeats.
 - At every broker: router.py and heartbeat_flood.py relay the messages.
 """

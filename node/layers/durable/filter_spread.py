@@ -1,6 +1,7 @@
 """Brings the filters of durable subscribers to all publishers, by one flood per change.
 
-The routing's own announcements would not do: they merge a broker's clients and devices, and devices do not get them.
+The routing's own announcements would not do: they merge a broker's clients and roaming clients, and roaming clients do
+not get them.
 
 A heartbeat names the versions of its node's subscribers. A node that lacks one asks its neighbors, by a message without
 changes. All this only saves requests, since a request brings whatever its publisher lacks (fetcher.py). So a message

@@ -1,4 +1,4 @@
-"""The log and the durable subscribers of one broker or device, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2).
+"""The log and the durable subscribers of one broker or roaming client, and its heartbeats (DDSI-RTPS 2.5, 8.4.2.2).
 
 A node is *silent* until it has an *audience*: a durable subscriber of its own, or a heartbeat of a node with one within
 ABSENCE. With an audience, it sends heartbeats if it has published or has subscribers. A network without durable
@@ -103,8 +103,8 @@ class DurableParticipant(Layer):
         database.on_open.append(self._recall_events)
         if not is_relay:  # a broker's messages come through its router
             self.hop_handlers = dict.fromkeys((wire.Heartbeat, wire.DurableFilters), self._on_message)
-            self.device_handlers = dict.fromkeys((wire.LogRequest, wire.LogReply), self._on_message)
-            self.device_handlers[wire.Heartbeat] = lambda link, heartbeat: self.greeting_received(heartbeat)
+            self.session_handlers = dict.fromkeys((wire.LogRequest, wire.LogReply), self._on_message)
+            self.session_handlers[wire.Heartbeat] = lambda link, heartbeat: self.greeting_received(heartbeat)
 
     # ---- publishers
     def _recall_events(self, opened: Opened) -> None:
@@ -226,7 +226,7 @@ class DurableParticipant(Layer):
 
     # ---- a short life, as of a sensor that wakes, publishes and ends
     def greeting(self) -> list[wire.Message]:
-        """Return the messages that tell a newly attached device whether any node has durable subscribers."""
+        """Return the messages that tell a newly attached roaming client whether any node has durable subscribers."""
         if self._subscriber_heartbeat is None or not self._has_audience():
             return []
         return [self._subscriber_heartbeat._replace(route=())]
@@ -237,7 +237,7 @@ class DurableParticipant(Layer):
             self._heartbeat_received(heartbeat)
 
     def admitted(self) -> None:
-        """Send a heartbeat at once if one is about to leave, so that it precedes a device's buffered events."""
+        """Send a heartbeat at once if one is about to leave, so that it precedes a roaming client's buffered events."""
         self.trigger_heartbeat()
         if self._heartbeat_at <= self._env.now() + TRIGGER_DELAY:
             self._send_heartbeat()

@@ -2,13 +2,13 @@
 
 Heartbeats are flooded inside the beacons. A request follows the strategy's path to the publisher if there is one, and
 records that path for the reply. Like an event, it tries another neighbor if one fails. Otherwise the request takes a
-source route from the heartbeats or from a route discovery, as in DSR (RFC 4728, section 3.1). The route to a device
-ends at the device's broker.
+source route from the heartbeats or from a route discovery, as in DSR (RFC 4728, section 3.1). The route to a roaming
+client ends at the roaming client's broker.
 
-A request of this broker or its devices is sent at once if it has a route. Otherwise it is *unrouted* until any message
-brings a route, and then *found* until the recovery budget gives it a turn. At most one request per publisher waits, and
-a newer one replaces it. The router never repeats a request, because the subscriber does. A broker passes each search on
-at most once.
+A request of this broker or its roaming clients is sent at once if it has a route. Otherwise it is *unrouted* until any
+message brings a route, and then *found* until the recovery budget gives it a turn. At most one request per publisher
+waits, and a newer one replaces it. The router never repeats a request, because the subscriber does. A broker passes
+each search on at most once.
 """
 
 import math
@@ -56,7 +56,7 @@ MAX_NEXT_HOPS = 3
 class DurableRouter(Layer):
     """Finds routes, and relays heartbeats, requests and replies.
 
-    `receive` takes the messages for this broker. `device_link` returns an attached device's channel, or None.
+    `receive` takes the messages for this broker. `session_link` returns an attached roaming client's channel, or None.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class DurableRouter(Layer):
         channels: ManagedChannels,
         budget: RecoveryBudget,
         routing: Strategy,
-        device_link: Callable[[NodeId], LinkId | None],
+        session_link: Callable[[NodeId], LinkId | None],
         receive: Callable[[Message], None],
     ) -> None:
         super().__init__()
@@ -79,7 +79,7 @@ class DurableRouter(Layer):
         self._source_router = source_router
         self._channels = channels
         self._routing = routing
-        self._device_link = device_link
+        self._session_link = session_link
         self._receive = receive
         self.heartbeats = HeartbeatFlood(endpoint, neighbors, budget.load)
         self._budget = budget
@@ -103,14 +103,14 @@ class DurableRouter(Layer):
             wire.LogReply: self._on_reply,
             wire.PublisherFound: self._on_found,
         }
-        self.device_handlers = dict.fromkeys((wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_device)
-        self.device_handlers[wire.DurableFilters] = lambda link, message: receive(message)
+        self.session_handlers = dict.fromkeys((wire.Heartbeat, wire.LogRequest, wire.LogReply), self._from_client)
+        self.session_handlers[wire.DurableFilters] = lambda link, message: receive(message)
 
     def beacon_messages(self) -> list[wire.Message]:
         return self.heartbeats.beacon_messages()
 
     def send(self, message: Message) -> bool:
-        """Send a message of this broker or of a device, with best effort. Return False if it waits for a route."""
+        """Send a message of this broker or of a client, with best effort. Return False if it waits for a route."""
         if isinstance(message, wire.Heartbeat):
             self.heartbeats.add_if_new(message._replace(route=()))
             self._receive(message)
@@ -132,7 +132,7 @@ class DurableRouter(Layer):
                 return False
         return True
 
-    def _from_device(self, link: LinkId, message: Message) -> None:
+    def _from_client(self, link: LinkId, message: Message) -> None:
         self.send(message)
 
     def _pass_on(self, route: Route, request: wire.LogRequest, tries: int = MAX_NEXT_HOPS) -> bool:
@@ -165,11 +165,11 @@ class DurableRouter(Layer):
         return True
 
     def _deliver(self, destination: NodeId, message: Message) -> bool:
-        """Deliver a message to this broker or one of its devices. Return False if the destination is neither."""
+        """Deliver a message to this broker or one of its clients. Return False if the destination is neither."""
         if destination == self._local:
             self._receive(message)
             return True
-        link = self._device_link(destination)
+        link = self._session_link(destination)
         if link is not None and self._channels.accepts_control(link):
             self._channels.send([link], message)
         return link is not None
@@ -276,7 +276,7 @@ class DurableRouter(Layer):
         self._seen.put(key, None)
         route = (*search.route, self._local)
         self._learn(route[0], route)
-        found = tuple(one for one in search.publishers if one == self._local or self._device_link(one) is not None)
+        found = tuple(one for one in search.publishers if one == self._local or self._session_link(one) is not None)
         if found:
             self._source_router.send(route[::-1], wire.PublisherFound(found))
         if others := tuple(one for one in search.publishers if one not in found):

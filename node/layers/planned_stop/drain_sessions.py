@@ -1,8 +1,8 @@
 """Drains a stopping broker of its roaming sessions. Our addition to the handoff of handoff.py.
 
-MOVE_ON asks the attached devices to move, which is an ordinary handoff. The sessions of absent devices, and of those
+MOVE_ON asks the attached clients to move, which is an ordinary handoff. The sessions of absent clients, and of those
 that hear no other broker, go to a neighbor in SESSION messages. That neighbor buffers from then on, and answers the
-STOP of the device's next broker with the status "adopted".
+STOP of the client's next broker with the status "adopted".
 
 The stopping broker keeps its subscriptions and passes further events on, so the events in transit are covered.
 """
@@ -42,22 +42,22 @@ class SessionDrain(Layer):
         self._router = router
         self._tree_links = tree_links
         self._sessions = sessions
-        self._asked: list[NodeId] = []  # the devices that have received MOVE_ON
+        self._asked: list[NodeId] = []  # the clients that have received MOVE_ON
         self._adopter: NodeId | None = None
         self.link_handlers = {wire.Session: lambda link, message: self._received(link.other_end(self._local), message)}
         self.routed_handlers = {wire.Session: lambda route, message: self._received(route[-2], message)}
 
     # ---- the stopping broker
     def begin(self) -> None:
-        """Refuse further devices, and ask the attached ones to move."""
+        """Refuse further clients, and ask the attached ones to move."""
         self._sessions.is_stopping = True
         for link, session in self._sessions.links.items():
-            self._asked.append(session.device)
+            self._asked.append(session.client)
             self._channels.send([link], wire.MoveOn(session.id))
 
-    def have_devices_moved(self) -> bool:
-        """Return whether the handoffs of all attached devices have finished."""
-        return self._sessions.by_device.keys().isdisjoint(self._asked) and not self._sessions.handoffs.is_handing_over
+    def have_clients_moved(self) -> bool:
+        """Return whether the handoffs of all attached clients have finished."""
+        return self._sessions.by_client.keys().isdisjoint(self._asked) and not self._sessions.handoffs.is_handing_over
 
     def is_sending(self) -> bool:
         """Return whether buffered events are under way, other than in a channel."""
@@ -66,14 +66,14 @@ class SessionDrain(Layer):
 
     def transfer(self) -> bool:
         """Send a neighbor the remaining sessions and their new events. Return whether all sessions were sent before."""
-        if self._adopter is None and self._sessions.by_device:
+        if self._adopter is None and self._sessions.by_client:
             tree_neighbors = [link.other_end(self._local) for link in self._tree_links()]
             candidates = tree_neighbors or list(self._neighbors.two_way)
             self._adopter = min(candidates, key=self._neighbors.etx, default=None)
         if self._adopter is None:
             return True
         self._sessions.detach_all()
-        sessions = self._sessions.by_device.values()
+        sessions = self._sessions.by_client.values()
         were_sent = all(session.is_transferred for session in sessions)
         for session in sessions:
             self._send_session(self._adopter, session)
@@ -81,7 +81,7 @@ class SessionDrain(Layer):
 
     def _send_session(self, adopter: NodeId, session: Session) -> None:
         origin = self._local if session.origin is None else session.origin
-        part = wire.Session(session.device, session.epoch, session.attach_sequence, session.token, origin, (), ())
+        part = wire.Session(session.client, session.epoch, session.attach_sequence, session.token, origin, (), ())
         if not session.is_transferred:
             session.is_transferred = True
             for filters in batches(session.filters.values()):
@@ -93,7 +93,7 @@ class SessionDrain(Layer):
             if not self._send(adopter, part._replace(events=events)):
                 break
             sent += len(events)
-        record_dropped(self._env, session.device, entries[sent:], "broker_stopped")
+        record_dropped(self._env, session.client, entries[sent:], "broker_stopped")
 
     def _send(self, adopter: NodeId, message: wire.Session) -> bool:
         links = [link for link in self._tree_links() if link.other_end(self._local) == adopter]
@@ -105,7 +105,7 @@ class SessionDrain(Layer):
     # ---- the adopter
     def _received(self, sender: NodeId, message: wire.Session) -> None:
         entries = entries_of(message.events, sender, self._endpoint)
-        session = self._sessions.by_device.get(message.device) or self._adopt(sender, message)
+        session = self._sessions.by_client.get(message.device) or self._adopt(sender, message)
         if (
             session is None
             or session.is_transferred
@@ -115,7 +115,7 @@ class SessionDrain(Layer):
         elif session.link is None:
             self._sessions.subscribe(session, message.filters)
             session.merge(entries)
-        else:  # the device has arrived before its session
+        else:  # the client has arrived before its session
             session.append_late(entries)
 
     def _adopt(self, sender: NodeId, message: wire.Session) -> Session | None:

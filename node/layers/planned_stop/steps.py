@@ -1,6 +1,6 @@
 """A planned stop: the broker drains its sessions and links, and goes on forwarding meanwhile. Times are real seconds.
 
-1. The attached devices move to other brokers, while the tree is still unchanged (drain_sessions.py).
+1. The attached roaming clients move to other brokers, while the tree is still unchanged (drain_sessions.py).
 2. The layers that can do so hand the tree links over, until the broker is a leaf. Otherwise its neighbors repair.
 3. A neighbor adopts the remaining sessions.
 4. The broker waits until its neighbors have acknowledged all messages, and durable subscribers have fetched its last
@@ -21,7 +21,7 @@ DEADLINE = 5.0  # Seconds after which the broker stops in any case: half of its 
 MOVE_DEADLINE = 1.0  # Seconds after which step 2 begins in any case.
 LINK_DEADLINE = 4.0  # Seconds after which step 3 begins in any case.
 SETTLING_TIME = 0.3  # Seconds in which the other brokers of the last exchange commit. A reset would abort them.
-REPAIR_TIME = 1.0  # Seconds for which a broadcasting broker stays, so that neighbors can request its last events.
+REPAIR_TIME = 1.0  # Seconds for which a mesh broker stays, so that neighbors can request its last events.
 POLL_INTERVAL = 0.01  # Seconds between two checks of the progress.
 
 
@@ -47,7 +47,7 @@ class PlannedStop:
         self._durable = durable
         self._done = done
         self._started_at = env.now()
-        self._min_duration = REPAIR_TIME if routing.mode() != "tree" and neighbors.two_way else 0.0
+        self._min_duration = REPAIR_TIME if not routing.is_on_tree() and neighbors.two_way else 0.0
 
     def start(self) -> None:
         self._durable.prepare_stop()
@@ -70,7 +70,7 @@ class PlannedStop:
 
     def _advance(self, elapsed: float) -> bool:
         """Continue steps 1 to 3, and return whether they are complete."""
-        if elapsed < MOVE_DEADLINE and not self._sessions.have_devices_moved():
+        if elapsed < MOVE_DEADLINE and not self._sessions.have_clients_moved():
             return False
         links_done = all(layer.hand_over_links() for layer in self._layers)
         if elapsed < LINK_DEADLINE and not links_done:

@@ -1,4 +1,4 @@
-"""The part that all strategies without a tree share: the envelope, duplicate detection, delivery and records.
+"""The part that all mesh strategies share: the envelope, duplicate detection, delivery and records.
 
 An event's first copy is delivered to the local clients, and then passed to `on_event`. Every further copy goes only to
 `on_duplicate`. No event is sent on once it has reached the hop limit.

@@ -10,6 +10,7 @@ import pytest
 from roamcast.node import schema, wire
 from roamcast.node.core.link.auth.keys import Key
 from roamcast.node.filters import covers, parse
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld, chain
 
@@ -390,7 +391,7 @@ def test_a_network_that_a_hostile_neighbor_takes_off_the_tree_still_delivers(see
         world.run(0.005)
     world.run(40.0)
     for broker in world.brokers.values():
-        assert broker.routing.mode() == "broadcast"
+        assert mode_of(broker.routing) == "broadcast"
         broker.publish("c", {"honest": True})
     world.run(2.0)
     assert [len(events) for events in got] == [4] * 4

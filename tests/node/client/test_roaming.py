@@ -35,7 +35,7 @@ from tests.support.namespace import in_new_namespace
 @pytest.fixture(autouse=True)
 def short_close(monkeypatch):
     """No broker is in range here, so `close` waits until its deadline."""
-    monkeypatch.setattr("roamcast.node.device.STOP_DEADLINE", 0.2)
+    monkeypatch.setattr("roamcast.node.roaming_node.STOP_DEADLINE", 0.2)
 
 
 def test_bad_interface_and_missing_id(tmp_path):

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from roamcast.node.config import NodeConfig
-from roamcast.node.core.roaming.device import TOKEN_BYTES
+from roamcast.node.core.roaming.node import TOKEN_BYTES
 from roamcast.node.host import daemon
 from roamcast.node.host.contacts import ContactRecorder
 from roamcast.node.host.keys import keyfile, roster

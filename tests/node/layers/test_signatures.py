@@ -280,7 +280,7 @@ def test_devices_sign_and_verify_like_brokers(on):
     world = roaming(on)
     broker = world.sim.brokers[0]
     device = world.sim.brokers[DEVICE]
-    broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
+    broker.sessions.by_client[DEVICE].deliver(altered(world, 1))
     device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
     world.run(1)
     genuine = [world.publish(host, n=1) for host in (DEVICE, 1)]
@@ -296,7 +296,7 @@ def test_handoff_verifies_each_event(on):
     world = roaming(on)
     world.hear(DEVICE, [])
     world.run(0.5)
-    world.sim.brokers[0].sessions.by_device[DEVICE].deliver(altered(world, 1))
+    world.sim.brokers[0].sessions.by_client[DEVICE].deliver(altered(world, 1))
     genuine = [world.publish(0, n=number) for number in range(70)]  # more than one part
     world.hear(DEVICE, [1])
     world.run(15)

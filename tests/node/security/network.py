@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.auth.keys import Key, Keyring
-from roamcast.node.device import Device
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.overlay.fixed_world import address
 from tests.node.support.radio_world import RadioWorld
@@ -74,7 +74,7 @@ class Network(RadioWorld):
         for host in self.hosts:
             self.boot(host)
 
-    def boot(self, node: int) -> Broker | Device:
+    def boot(self, node: int) -> Broker | RoamingNode:
         host = super().boot(node)
         host.attach("app", partial(self._on_event, node))
         host.advertise("app", "x >= 0")
@@ -130,11 +130,11 @@ class Network(RadioWorld):
             host.flush_records()
         return self.records.drops.copy()
 
-    def _make_host(self, node: int, epoch: int, config: Any, env: Any, decode: Any) -> Broker | Device:
+    def _make_host(self, node: int, epoch: int, config: Any, env: Any, decode: Any) -> Broker | RoamingNode:
         env.broadcast = partial(self._send, node, None)
         env.unicast = partial(self._send, node)
         if node in self.devices:
-            return Device(node, epoch, config, env, decode, bytes([node]) * 16)
+            return RoamingNode(node, epoch, config, env, decode, bytes([node]) * 16)
         return Broker(node, epoch, config, env, decode)
 
     def _send(self, sender: int, destination: int | bytes | None, datagram: bytes) -> None:

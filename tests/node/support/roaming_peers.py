@@ -8,9 +8,9 @@ from roamcast.node import wire
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.sessions import Sessions
-from roamcast.node.device import Device
 from roamcast.node.filters import parse
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.support.lone_node import LoneNode
@@ -156,7 +156,7 @@ class LoneSessions(IdealChannels):
         self.from_device(wire.Attach(sequence, sequence, TOKEN, tuple(previous), tuple(paths)), device)
         self.from_device(wire.Want(tuple(filters)), device)
         self.from_device(wire.MoveIn(len(filters), 0), device)
-        return self.sessions.by_device[device]
+        return self.sessions.by_client[device]
 
     def move_out(self, session, leave=False):
         self.from_device(wire.MoveOut(session.link_token, leave), session.device)
@@ -196,7 +196,7 @@ class LoneDevice(Outputs):
         self._positions = Counter()  # of the brokers' channels, by link token
         self.env.unicast = self._transmit
         self.env.broadcast = lambda datagram: None
-        self.device = Device(DEVICE, 1, self.config, self.env, token=TOKEN)
+        self.device = RoamingNode(DEVICE, 1, self.config, self.env, token=TOKEN)
         self.device.start()
         self.device.attach("app", lambda received: self.delivered.append(received.sequence))
         self.device.subscribe("app", WANTED)

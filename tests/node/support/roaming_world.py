@@ -189,7 +189,7 @@ class World:
 
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
     """Return (device, event) for each event that a broker buffers for a device."""
-    for device, session in broker.sessions.by_device.items():
+    for device, session in broker.sessions.by_client.items():
         yield from ((device, EventId(*held.event[:3])) for held in session.buffer._entries)
     for device, stopped in broker.sessions.handoffs._stopped.items():
         yield from ((device, EventId(*one.event[:3])) for one in stopped.events)

@@ -9,8 +9,8 @@ from roamcast import topologies
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.broker.broker import Broker
-from roamcast.node.device import Device
 from roamcast.node.host.contacts import ContactRecorder
+from roamcast.node.roaming_node import RoamingNode
 from tests.support.inputs.field_logs import WALK, record, write
 
 PARK = """
@@ -43,7 +43,7 @@ class _FieldBroker(Broker):
         self.datagram_received = ContactRecorder(broker, self.neighbors, env, config).datagram_received
 
 
-class _FieldDevice(Device):
+class _FieldDevice(RoamingNode):
     def __init__(self, node, epoch, config, env, *rest):
         super().__init__(node, epoch, config, env, *rest)
         device = SimpleNamespace(datagram_received=self.datagram_received, is_established=self.is_established)
@@ -66,7 +66,7 @@ def write_logs(walk: topologies.Scenario, folder: Path, clients: dict[int, str] 
     recorders = SimpleNamespace(
         world_records=lambda: lambda kind, **fields: None, node_records=partial(partial, add), flush=lambda: None
     )
-    with mock.patch("roamcast.emulation.devices.Device", _FieldDevice):
+    with mock.patch("roamcast.emulation.devices.RoamingNode", _FieldDevice):
         simulated = ScenarioSimulation(walk, walk.movement(), recorders, clock, make_broker=_FieldBroker)
         clock.run(walk.run.duration)
     for broker in filter(None, simulated.simulation.brokers):

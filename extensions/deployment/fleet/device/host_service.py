@@ -31,10 +31,10 @@ from roamcast.errors import RoamcastError
 from roamcast.extensions.deployment.fleet.device import agent, player
 from roamcast.node.broker import plugins
 from roamcast.node.broker.broker import Broker
-from roamcast.node.device import Device
 from roamcast.node.host import daemon, print_status, startup
 from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.settings import Settings
+from roamcast.node.roaming_node import RoamingNode
 
 # At this signal, the node writes its pending records and suspends itself. A crash then loses none of the measurement.
 SUSPEND_SIGNAL = signal.SIGUSR1
@@ -146,7 +146,7 @@ def _run_or_exit(job: Callable[[], None]) -> None:
 
 
 def _run_node(settings: Settings, start: Start | None, announce: Callable[[], None]) -> None:
-    def on_ready(node: Broker | Device, env: HostEnvironment) -> None:
+    def on_ready(node: Broker | RoamingNode, env: HostEnvironment) -> None:
         run_soon = trio.lowlevel.current_trio_token().run_sync_soon
         signal.signal(SUSPEND_SIGNAL, lambda *_: run_soon(_suspend, node, env))
         announce()
@@ -160,7 +160,7 @@ def _run_node(settings: Settings, start: Start | None, announce: Callable[[], No
         daemon.run(settings, daemon.Launch(start["epoch"], token, on_ready, keeps_programs=True))
 
 
-def _suspend(node: Broker | Device, env: HostEnvironment) -> None:
+def _suspend(node: Broker | RoamingNode, env: HostEnvironment) -> None:
     env.tick()
     node.flush_records()
     env.records.flush()

@@ -150,7 +150,7 @@ class Challenges:
         self._first_beacon_by = env.now() + self._interval
         self._rate_limited = False  # a unicast challenge was suppressed since the last broadcast challenge
         self._deferred_replies: BoundedDict[Peer, wire.Reply] = BoundedDict(wire.MAX_BODY // _HANDSHAKE_BYTES)
-        self._beacon: wire.Message | None = None  # our latest; devices send none
+        self._beacon: wire.Message | None = None  # our latest; roaming clients send none
 
     def rekey(self, key: Key) -> None:
         """Derive further nonces from this key, so that a holder of the old key cannot predict them."""
@@ -195,7 +195,7 @@ class Challenges:
             state = state or self._verify(sender, counter, source, challenged_at)
             if state is not None:
                 state.verified_at = now
-        # The sender of a unicast is waiting for this node, and a device has no beacons to fall back on.
+        # The sender of a unicast is waiting for this node, and a roaming client has no beacons to fall back on.
         urgent = is_unicast or (self._beacon is None and now > self._first_beacon_by)
         response = self._challenge(sender.node, source, state, urgent) + self._reply(datagram, state is not None)
         if response:

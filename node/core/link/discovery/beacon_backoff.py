@@ -32,7 +32,7 @@ BEACON_SHARE: Final = 0.05
 MAX_FACTOR: Final = 8
 # An idle node waits at least this multiple of `hello_interval`, which halves the cost of its beacons.
 MIN_IDLE_FACTOR: Final = 2
-# An idle node waits at most this multiple, since routing without a tree still learns its neighbors and distances from
+# An idle node waits at most this multiple, since mesh routing still learns its neighbors and distances from
 # the beacons.
 MAX_IDLE_FACTOR: Final = 4
 # In between, an idle node waits one `hello_interval` per this many neighbors. The beacons that a node hears per second

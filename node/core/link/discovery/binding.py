@@ -1,4 +1,4 @@
-"""Detection of restarts and duplicate node ids, shared by brokers and devices.
+"""Detection of restarts and duplicate node ids, shared by brokers and roaming clients.
 
 Without a key, an id is bound to its source address until that address falls silent, so two hosts with cloned SD cards
 do not displace each other. With a key, the challenge has decided before a datagram gets here.

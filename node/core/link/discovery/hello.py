@@ -3,7 +3,8 @@
 NEWS and BEAT carry a checksum of the full state. A receiver that computes a different one has missed an update. It adds
 MISSED to its own next beacon, and the sender's next beacon is then a HELLO.
 
-A node that backs off states its interval in every beacon, because devices and new neighbors do not know its state.
+A node that backs off states its interval in every beacon, because roaming clients and new neighbors do not know its
+state.
 
 A decoder is *in sync* from a HELLO until a checksum fails to match. It then has no state at all until the next HELLO,
 so it never passes on a state that it knows to be wrong. No NEWS or BEAT follows a HELLO whose list is partial.

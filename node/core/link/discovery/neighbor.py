@@ -43,8 +43,8 @@ MAX_MISSED_BEACONS: Final = 10
 MIN_PROBES: Final = 2
 # A suspected neighbor gets at most this many probes, which are all tries of the relay.
 MAX_PROBES: Final = len(ACK_TIMEOUTS)
-# A broker must send a beacon, and a device an ALIVE, within this many intervals, whatever else it sends. Otherwise a
-# forged message could make a device pass for a broker permanently, or the reverse.
+# A broker must send a beacon, and a roaming client an ALIVE, within this many intervals, whatever else it sends.
+# Otherwise a forged message could make a roaming client pass for a broker permanently, or the reverse.
 MAX_KEEPALIVE_INTERVALS: Final = 4 * MAX_MISSED_BEACONS + 1
 # A new link is assumed to lose this share of its beacons. The guess is pessimistic, so that a link does not flap before
 # its loss is measured.

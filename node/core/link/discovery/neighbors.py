@@ -36,7 +36,8 @@ from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
-# The table has this many entries beside those of attached devices, which bounds the memory that forged ids can take.
+# The table has this many entries beside those of attached roaming clients, which bounds the memory that forged ids can
+# take.
 MAX_NEIGHBORS: Final = 256
 # Early beacons are triggered at most at this rate, per second. A node that is heard but never comes up would otherwise
 # trigger them without end.
@@ -116,7 +117,7 @@ class Neighbors(Neighborhood):
         attached: Callable[[Peer], bool] = lambda peer: False,
         is_idle: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`attached(peer)` returns whether the peer is a device with a channel to this node.
+        """`attached(peer)` returns whether the peer is a roaming client with a channel to this node.
 
         `is_idle()` returns whether no protocol needs to learn quickly of a broken link.
         """
@@ -441,7 +442,7 @@ class Neighbors(Neighborhood):
     # ---- receiving beacons: `heard` has already made the sender's entry -----------------------
     def _on_hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]
-        if self._drop_if_device(entry) or self._binding.is_stale_hello(entry, hello.sequence):
+        if self._drop_if_roaming(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
         entry.decoder.reset(hello)
         if not entry.two_way:
@@ -474,7 +475,7 @@ class Neighbors(Neighborhood):
     def _on_delta(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         entry = self._table[sender.node]
         if (
-            self._drop_if_device(entry)
+            self._drop_if_roaming(entry)
             or (sequence := entry.expand_sequence(message.sequence, self._env.now())) is None
         ):
             return
@@ -487,10 +488,11 @@ class Neighbors(Neighborhood):
         if self._local.node in message.nodes:
             self._encoder.full_requested = True
 
-    def _drop_if_device(self, entry: Neighbor) -> bool:
-        """Drop a device's beacon and return True, or return False if the sender is no device.
+    def _drop_if_roaming(self, entry: Neighbor) -> bool:
+        """Drop a roaming client's beacon and return True, or return False if the sender is no roaming client.
 
-        Devices send no beacons. Forged ones would make a device a neighbor, and neighbors cannot attach.
+        Roaming clients send no beacons. Forged ones would make a roaming client a neighbor, and neighbors cannot
+        attach.
         """
         if entry.two_way or not self._attached(entry.peer):
             return False
@@ -582,7 +584,7 @@ class Neighbors(Neighborhood):
 
     # ---- up, suspected and down ---------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
-        if len(self.two_way) >= MAX_NEIGHBORS:  # possible, because former devices add entries
+        if len(self.two_way) >= MAX_NEIGHBORS:  # possible, because former roaming clients add entries
             self._endpoint.limiter.limit_reached("neighbors", MAX_NEIGHBORS)
             return
         entry.two_way = True

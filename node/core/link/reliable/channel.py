@@ -159,7 +159,7 @@ class Channel:
         self.link_token = link.link_token
         self.peer = peer
         self.owner = owner
-        self.ack_listener: AckListener | None = None  # set only on the channels of roaming devices and contacts
+        self.ack_listener: AckListener | None = None  # set only on the channels of roaming clients and contacts
         self.closed = False  # nothing is sent or delivered any more
         self._window = min(config.channel_window, MAX_WINDOW)
         self._give_up = config.channel_give_up

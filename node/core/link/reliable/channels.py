@@ -284,7 +284,7 @@ class ChannelManager(Component):
         return link in self._links
 
     def serves_tree(self, link: LinkId) -> bool:
-        """Return whether the channel is open and does not belong to a device's session or a contact."""
+        """Return whether the channel is open and does not belong to a roaming client's session or a contact."""
         return link in self._links and self._links[link].ack_listener is None
 
     def sent_position(self, link: LinkId) -> int:

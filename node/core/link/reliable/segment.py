@@ -32,7 +32,8 @@ MAX_AGGREGATE_TIME: Final = 0.002
 # than the collisions.
 MIN_AGGREGATE_BYTES: Final = 500
 DROPPABLE: Final = wire.having("droppable")
-# These messages of a device's channel carry an event. Their `Buffer` (roaming/buffer.py) decides which are dropped.
+# These messages of a roaming client's channel carry an event. Their `Buffer` (roaming/buffer.py) decides which are
+# dropped.
 BUFFERED: Final = frozenset({wire.HandOut, wire.Publish})
 
 AnyFragment = wire.ChannelFragment | wire.ChannelEventFragment

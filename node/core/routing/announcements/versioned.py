@@ -21,8 +21,8 @@ from roamcast.node.wire import filter_rows
 from roamcast.node.wire.events import age_of
 from roamcast.node.wire.filter_rows import Row
 
-# A host has at most this many slots, which suffice for the filters of all its programs and devices.
-MAX_SLOTS: Final = capacity.CLIENT_FILTERS.entries + capacity.DEVICE_FILTERS.entries
+# A host has at most this many slots, which suffice for the filters of all its programs and roaming clients.
+MAX_SLOTS: Final = capacity.CLIENT_FILTERS.entries + capacity.SESSION_FILTERS.entries
 # A filter's age is stated up to this number. As seconds, they exceed the time for which any event is stored.
 MAX_FILTER_AGE: Final = 0xFFFF
 # The changes in one message take at most this many bytes, which leave room in a datagram for the other fields.

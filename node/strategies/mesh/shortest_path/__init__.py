@@ -1,4 +1,4 @@
-"""Content-based routing without a tree: each event goes to its subscribers by unicasts, or is flooded with `mpl`.
+"""Content-based mesh routing: each event goes to its subscribers by unicasts, or is flooded with `mpl`.
 
 Our addition; docs/concepts/shortest-path.md describes it. Linux's batman-adv makes the same choice for multicasts.
 

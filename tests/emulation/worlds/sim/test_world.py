@@ -7,7 +7,7 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.observe import observe
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim import world
-from roamcast.node.device import Device
+from roamcast.node.roaming_node import RoamingNode
 from tests.support import runs
 from tests.support.inputs.scenarios import chain, flow
 
@@ -49,7 +49,7 @@ def test_each_host_has_its_own_settings_range_and_role():
 
     intervals = [node.config.hello_interval for node in simulation.brokers[:2]]
     assert intervals == [scenario.node.hello_interval, 0.7]
-    assert [isinstance(node, Device) for node in simulation.brokers] == [False, False, True]
+    assert [isinstance(node, RoamingNode) for node in simulation.brokers] == [False, False, True]
     assert (sorted(simulation.medium.neighborhood.of[0]), simulation.medium.neighborhood.of[2]) == ([1, 2], (1,))
     assert simulation.seed == 9
 

@@ -286,7 +286,7 @@ def test_devices_are_refused():
     world.run(6)
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}
     assert "attach_advertisements" in reasons
-    assert not world.brokers[0].sessions.by_device
+    assert not world.brokers[0].sessions.by_client
 
 
 def test_an_advertisement_pulls_with_the_whole_window_and_has_a_digest_of_its_own():

@@ -4,7 +4,7 @@ import pytest
 
 from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.routing.location import LocationForwarding, decode_box, encode_box
-from roamcast.node.core.routing.local_clients import DEVICE_PREFIX
+from roamcast.node.core.routing.local_clients import SESSION_PREFIX
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes, restrict
 from roamcast.node.filters.location.geometry import EVERYWHERE, Position, Rectangle
@@ -40,9 +40,9 @@ def test_a_cell_changes_only_near_its_border_and_stays_claimed_while_its_events_
 def test_a_broker_claims_the_whole_plane_while_it_serves_a_device():
     world = Pair()
     routing, subscription = world.brokers[1].routing, parse("n > 0")
-    routing.subscribe_all(f"{DEVICE_PREFIX}9", [subscription])
+    routing.subscribe_all(f"{SESSION_PREFIX}9", [subscription])
     assert world.box() == world.box(15) == EVERYWHERE
-    routing.unsubscribe_all(f"{DEVICE_PREFIX}9", [subscription.hash])
+    routing.unsubscribe_all(f"{SESSION_PREFIX}9", [subscription.hash])
     assert world.box(15) == (50, -100, 200, 50)
 
 

@@ -92,7 +92,7 @@ class FullBroker:
         with pytest.raises(ValueError, match="advertisements"):
             for one in self.filters(capacity.CLIENT_ADVERTISEMENTS):
                 broker.advertise("0", one)
-        wanted = islice(self.filters(capacity.DEVICE_FILTERS), capacity.DEVICE_FILTERS.entries + 1)
+        wanted = islice(self.filters(capacity.SESSION_FILTERS), capacity.SESSION_FILTERS.entries + 1)
         for link, part in zip(cycle(self.device_links), batches(wanted)):
             broker.sessions.link_message(link, wire.Want(part))
         if wrapped:
@@ -101,7 +101,7 @@ class FullBroker:
     def fill_event_buffers(self):
         for source in range(2000, 2001 + capacity.SEEN_SOURCES):
             self.broker.link_message(self.links[0], self.event(source))
-        for session in self.broker.sessions.by_device.values():
+        for session in self.broker.sessions.by_client.values():
             self.reached.discard("buffer_dropped")
             while "buffer_dropped" not in self.reached:
                 session.deliver(self.event(), None)

@@ -94,7 +94,7 @@ def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_sessi
     fake = FakeDevice(world, 5, 3)
     fake.host = DEVICE
     fake.counter = 100_000
-    fake.attach(attach_sequence=9, previous_brokers=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
+    fake.attach(attach_sequence=9, previous_brokers=[(0, world.sim.brokers[0].sessions.by_client[DEVICE].id, 0)])
     world.run(1.0)
     assert last_record(world, "limit_reached", name="devices_per_id")
     assert not world.kinds("session_closed")
@@ -107,20 +107,20 @@ def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_sessi
 def test_the_token_takes_over_a_session():
     world = world_with_device()
     device = world.sim.brokers[DEVICE]
-    held = world.sim.brokers[0].sessions.by_device[DEVICE].id
+    held = world.sim.brokers[0].sessions.by_client[DEVICE].id
     fake = FakeDevice(world, 5, 3, token=device._token)
     fake.host = DEVICE
     fake.counter = 100_000
     fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
     assert last_record(world, "handoff", previous_broker=0)["outcome"] == "fetched"
-    assert DEVICE in world.sim.brokers[3].sessions.by_device
+    assert DEVICE in world.sim.brokers[3].sessions.by_client
     assert last_record(world, "device_detached", broker=0)["reason"] == "reset"
     world.run(3.0)
     assert broker_of(world) == 0
     assert world.drops()["late"] >= 1
     events = published(world, 5)
-    assert len(world.sim.brokers[3].sessions.by_device[DEVICE].buffer) == 5  # the other session gets them too
+    assert len(world.sim.brokers[3].sessions.by_client[DEVICE].buffer) == 5  # the other session gets them too
     world.run(1.0)
     assert world.got(DEVICE) == events
 
@@ -132,7 +132,7 @@ def test_an_outsider_with_the_token_is_ignored():
     fake.host = DEVICE
     fake.counter = 100_000
     fake.attach(attach_sequence=9)
-    assert DEVICE not in world.sim.brokers[3].sessions.by_device
+    assert DEVICE not in world.sim.brokers[3].sessions.by_client
     assert broker_of(world) == 0
     assert world.drops()["unauthenticated"] >= 1
 
@@ -167,7 +167,7 @@ def test_a_neighboring_broker_cannot_attach():
     fake.counter = 100_000
     fake.attach()
     assert world.drops()["attach_identity"] == 1
-    assert not world.sim.brokers[0].sessions.by_device
+    assert not world.sim.brokers[0].sessions.by_client
 
 
 def test_a_device_cannot_publish_under_another_id():
@@ -189,7 +189,7 @@ def test_a_flood_of_filters_is_bounded():
     fake.attach()
     for part in range(20):
         fake.send_on_channel(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
-    assert len(world.sim.brokers[0].sessions.by_device[5].filters) == 1024
+    assert len(world.sim.brokers[0].sessions.by_client[5].filters) == 1024
     assert world.drops()["too_many_filters"] == 4
     assert last_record(world, "limit_reached")["limit"] == 1024
     assert len(world.kinds("limit_reached")) == 1
@@ -204,14 +204,14 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
         if k % 10 == 9:
             fake.attach(attach_sequence=2 + k, link_token=100 + k, filters=['kind = "a"'])
     world.run(8.0)
-    session = world.sim.brokers[0].sessions.by_device[5]
+    session = world.sim.brokers[0].sessions.by_client[5]
     assert session.link is None
     assert session.buffer.bytes <= 8192
     assert last_record(world, "session_suspended")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
     world.run(world.sim.brokers[0].config.client_age + 20.0)
-    assert not world.sim.brokers[0].sessions.by_device
+    assert not world.sim.brokers[0].sessions.by_client
 
 
 def test_an_unclaimed_session_is_closed():
@@ -222,8 +222,8 @@ def test_an_unclaimed_session_is_closed():
     other.counter = 1000
     other.attach(attach_sequence=2, filters=['kind = "a"'])
     world.run(1.0)
-    assert 5 not in world.sim.brokers[0].sessions.by_device
-    assert 5 in world.sim.brokers[3].sessions.by_device
+    assert 5 not in world.sim.brokers[0].sessions.by_client
+    assert 5 in world.sim.brokers[3].sessions.by_client
     assert last_record(world, "session_closed")["reason"] == "unclaimed"
 
 
@@ -235,13 +235,13 @@ def test_conflicting_sessions_are_bounded_and_expire():
     other.attach(filters=['kind = "a"'], previous_brokers=[(0, 99, 0)])
     world.run(1.0)
     assert world.drops()["late"] >= 1
-    assert all(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
+    assert all(5 in world.sim.brokers[host].sessions.by_client for host in (0, 3))
     for _ in range(100):
         world.sim.brokers[1].publish(APP, {"kind": "a"}, bytes(200))
     world.run(2.0)
-    assert all(0 < world.sim.brokers[host].sessions.by_device[5].buffer.bytes <= 8192 for host in (0, 3))
+    assert all(0 < world.sim.brokers[host].sessions.by_client[5].buffer.bytes <= 8192 for host in (0, 3))
     world.run(30.0)
-    assert not any(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
+    assert not any(5 in world.sim.brokers[host].sessions.by_client for host in (0, 3))
     assert not any(len(world.sim.brokers[host].routing.table) for host in range(4))
 
 
@@ -258,20 +258,20 @@ def test_a_silent_session_does_not_lock_the_device_out(token):
     fake.token = token
     assert fake.attach(link_token=1)
     world.run(7.0)
-    assert 5 in world.sim.brokers[0].sessions.by_device
+    assert 5 in world.sim.brokers[0].sessions.by_client
     assert fake.attach(link_token=2) == ""
 
 
 @pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
 def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeypatch, limit, value):
-    monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.DEVICE_FILTERS._replace(**{limit: value}))
+    monkeypatch.setattr(capacity, "SESSION_FILTERS", capacity.SESSION_FILTERS._replace(**{limit: value}))
     world, fake = world_with_fake_device()
     world.hear(DEVICE, [0])
     world.run(3.0)
     fake.attach(filters=["n = 1", "n = 2", "n = 3"])
     world.subscribe(DEVICE, "n = 4")
     world.run(0.2)
-    held = world.sim.brokers[0].sessions.by_device
+    held = world.sim.brokers[0].sessions.by_client
     assert not held[DEVICE].filters
     assert last_record(world, "limit_reached", limit=value)
     world.run(12.0)
@@ -287,12 +287,12 @@ def test_max_devices():
     for device in world.devices:
         world.hear(device, [0])
     world.run(10.0)
-    assert len(world.sim.brokers[0].sessions.by_device) == 2
+    assert len(world.sim.brokers[0].sessions.by_client) == 2
     assert last_record(world, "limit_reached", name="max_devices")
     assert world.drops()["attach_full"] >= 1
     world.hear(2, [])  # an absent device gives way to a present one
     world.run(70.0)
-    assert 2 not in world.sim.brokers[0].sessions.by_device
+    assert 2 not in world.sim.brokers[0].sessions.by_client
 
 
 def handed(request: int, holder: int, events=(), serial: int = 0) -> wire.Handed:
@@ -319,7 +319,7 @@ def test_unrequested_handed_is_dropped():
     # broker 3 has answered that it has no session; the handoff is over
     assert last_record(world, "handoff")["outcome"] == "unknown"
     assert last_record(world, "handoff_wait_ended")["seconds"] < 0.5
-    assert not len(broker.sessions.by_device[5].buffer)
+    assert not len(broker.sessions.by_client[5].buffer)
 
 
 def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch):
@@ -334,7 +334,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
     for route in ((), (0,), (1,), (2, 0), (1, 1, 0), (0, 1, 0)):
         broker.link_message(link, handed(asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6
-    assert not broker.sessions.by_device[5].buffer
+    assert not broker.sessions.by_client[5].buffer
     assert broker.sessions.handoffs._active[5].pending
     # the broker stops accepting events beyond the capacity of a holder's buffer
     for serial in range(0, 3 * broker.config.client_buffer // 1000, 50):
@@ -343,7 +343,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
         broker.link_message(link, part)
     assert world.drops()["handoff_too_large"] == 1
     assert last_record(world, "handoff_wait_ended")["previous_brokers"] == 1
-    assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
+    assert broker.sessions.by_client[5].buffer.bytes <= broker.config.client_buffer
 
 
 def test_stop_is_validated_and_rate_limited():

@@ -23,7 +23,7 @@ class Listener(IdealChannels):
         self.selection = PartHost(NodeServices(endpoint=self, neighbors=self.selector)).allocate(
             BeaconSelection, "handoff"
         )
-        self.selection._attach_device(None, self.selector)
+        self.selection._attach_node(None, self.selector)
         self.selection.__init__()
         self._sequences = count(1)
 

@@ -60,4 +60,4 @@ def test_a_stopping_broker_takes_no_further_device():
     broker.drain.begin()
     broker.from_device(wire.Attach(1, 1, b"k" * 16, (), ()))
     assert broker.take_one(wire.Attached).refused
-    assert not broker.sessions.by_device
+    assert not broker.sessions.by_client

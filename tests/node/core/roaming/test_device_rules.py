@@ -8,7 +8,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.core.link.unicast.relay import ACK_TIMEOUTS
 from roamcast.node.core.roaming import broker_selection
-from roamcast.node.core.roaming.device import MAX_PREVIOUS_BROKERS
+from roamcast.node.core.roaming.node import MAX_PREVIOUS_BROKERS
 from roamcast.node.filters import parse
 from roamcast.node.types import LinkId
 from roamcast.node.wire.options import EventOptions

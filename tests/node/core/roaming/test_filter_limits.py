@@ -33,6 +33,6 @@ def test_each_filter_is_admitted_or_denied_without_detaching(filters, queue, att
     assert len(world.got(DEVICE)) == 1
     assert not device.unsent
     assert not world.kinds("device_detached")
-    assert sorted(denied) == sorted(wanted - broker.sessions.by_device[DEVICE].filters.keys())
+    assert sorted(denied) == sorted(wanted - broker.sessions.by_client[DEVICE].filters.keys())
     assert bool(denied) == (len(filters) > 40)  # a short event queue does not limit filters
     assert (DEVICE in [host for _, host, _, _ in world.kinds("limit_reached")]) == bool(denied)

@@ -10,9 +10,9 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.core.roaming.buffer import Entry
 from roamcast.node.core.roaming.session import MAX_RECENT, Phase, Session
-from roamcast.node.device import STOP_DEADLINE
 from roamcast.node.handoff.jedi import Jedi
 from roamcast.node.layers.planned_stop.steps import DEADLINE
+from roamcast.node.roaming_node import STOP_DEADLINE
 from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_world import APP, DEVICE, broker_of, last_record, published, world_with_device
 
@@ -37,7 +37,7 @@ def test_an_announced_move(monkeypatch):
     done = last_record(world, "handoff", device=DEVICE, previous_broker=0)
     assert (done["outcome"], done["events"], done["late"]) == ("fetched", 20, False)
     assert last_record(world, "handed_over", to=2)["events"] == 20
-    assert DEVICE not in world.sim.brokers[0].sessions.by_device  # no subscription is left behind
+    assert DEVICE not in world.sim.brokers[0].sessions.by_client  # no subscription is left behind
     assert not world.sim.brokers[0].routing.table.filters_of(f"@{DEVICE}")
 
 
@@ -293,7 +293,7 @@ def test_a_device_that_stays_away_is_forgotten():
     world.run(20.0)
     assert last_record(world, "session_closed")["reason"] == "expired"
     assert {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")} == set(map(str, events))
-    assert not world.sim.brokers[0].sessions.by_device
+    assert not world.sim.brokers[0].sessions.by_client
     assert not world.sim.brokers[3].routing.table.filters_of("@4")
 
 
@@ -329,7 +329,7 @@ def test_a_restarted_device_gets_a_new_session(place):
 def test_a_restarted_device_refuses_only_the_late_events_that_precede_its_restart():
     def send(sequence, stamp, seems_published_at):
         event = wire.Event(3, 1, sequence, stamp, 1, {"kind": "a"}, b"")
-        world.sim.brokers[broker_of(world)].sessions.by_device[DEVICE].deliver(event, seems_published_at)
+        world.sim.brokers[broker_of(world)].sessions.by_client[DEVICE].deliver(event, seems_published_at)
 
     world = world_with_device()
     send(1, 1000.0, world.clock.now())

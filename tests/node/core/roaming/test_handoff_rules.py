@@ -295,7 +295,7 @@ def test_a_stopping_broker_sends_each_session_once_and_its_later_events_to_the_s
     session = broker.attach()
     broker.drain.begin()
     assert broker.take(wire.MoveOn) == [(DEVICE, wire.MoveOn(session.id))]
-    assert not broker.drain.have_devices_moved()
+    assert not broker.drain.have_clients_moved()
     assert not broker.drain.transfer()
     assert broker.take(wire.Session) == [(2, wire.Session(DEVICE, 1, 1, TOKEN, BROKER, (WANTED,), ()))]
     assert (broker.take(wire.Reset), session.link) == ([(DEVICE, wire.Reset(session.link_token))], None)
@@ -389,9 +389,9 @@ def test_a_stopping_broker_waits_until_its_attached_devices_have_fetched_their_e
     broker.drain.begin()
     stop = broker.stop_message(session)
     broker.from_broker(1, stop)
-    assert (broker.drain.have_devices_moved(), broker.drain.is_sending()) == (False, True)
+    assert (broker.drain.have_clients_moved(), broker.drain.is_sending()) == (False, True)
     fetch(broker, stop, 0)
-    assert (broker.drain.have_devices_moved(), broker.drain.is_sending()) == (True, False)
+    assert (broker.drain.have_clients_moved(), broker.drain.is_sending()) == (True, False)
 
 
 def test_an_adoption_is_recorded_needs_room_and_expires():

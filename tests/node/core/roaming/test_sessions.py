@@ -4,8 +4,8 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.reliable.segment import QueuedMessage
 from roamcast.node.core.roaming.buffer import MAX_OVERTAKEN, MIN_ENTRY_BYTES, WINDOW_BYTES, Buffer, Entry
-from roamcast.node.core.roaming.device import MAX_PREVIOUS_BROKERS, Attachment, RemoteSession
 from roamcast.node.core.roaming.handoff import BATCH_EVENTS, Handoff, StoppedBuffer
+from roamcast.node.core.roaming.node import MAX_PREVIOUS_BROKERS, Attachment, RemoteSession
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker
 from roamcast.node.core.roaming.session import Phase
 from roamcast.node.types import LinkId, Peer
@@ -36,13 +36,13 @@ def test_settled_does_not_remove_the_current_session():
 
 
 def test_merged_events_count_as_duplicates():
-    session = world_with_device().sim.brokers[0].sessions.by_device[DEVICE]
+    session = world_with_device().sim.brokers[0].sessions.by_client[DEVICE]
     session.merge([Entry(BufferedEvent(EVENT))])
     assert not session.deliver(EVENT)
 
 
 def test_own_events_are_skipped_and_delayed_events_marked():
-    session = world_with_device(hears=(0,)).sim.brokers[0].sessions.by_device[DEVICE]
+    session = world_with_device(hears=(0,)).sim.brokers[0].sessions.by_client[DEVICE]
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
     assert session.deliver(EVENT, published_at=5.0)
@@ -51,7 +51,7 @@ def test_own_events_are_skipped_and_delayed_events_marked():
 
 def test_a_resumed_session_skips_received_events():
     sessions = world_with_device(hears=(0,)).sim.brokers[0].sessions
-    session = sessions.by_device[DEVICE]
+    session = sessions.by_client[DEVICE]
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
         send_next(session.buffer, serial, serial)
@@ -63,13 +63,13 @@ def test_publications_are_accepted_only_after_the_handoff():
     world = world_with_device()
     world.subscribe(0, 'kind = "x"')
     sessions = world.sim.brokers[0].sessions
-    session = sessions.by_device[DEVICE]
+    session = sessions.by_client[DEVICE]
     message = wire.Publish(EVENT._replace(source=DEVICE, attributes={"kind": "x"}))
     for session.phase in (Phase.REGISTERING, Phase.FETCHING):
-        sessions.device_handlers[wire.Publish](session.link, message)
+        sessions.session_handlers[wire.Publish](session.link, message)
         assert not world.got(0)
     session.phase = Phase.SERVED
-    sessions.device_handlers[wire.Publish](session.link, message)
+    sessions.session_handlers[wire.Publish](session.link, message)
     assert len(world.got(0)) == 1
 
 
@@ -83,16 +83,16 @@ def test_the_longest_absent_device_is_evicted():
         world.hear(device, [])
     world.run(10.0)
     sessions = world.sim.brokers[0].sessions
-    assert set(sessions.by_device) == {DEVICE, other}
+    assert set(sessions.by_client) == {DEVICE, other}
     assert sessions._make_room()
-    assert set(sessions.by_device) == {DEVICE}
+    assert set(sessions.by_client) == {DEVICE}
 
 
 def test_a_repeated_attach_gets_the_same_reply():
     world = world_with_device()
     device = world.sim.brokers[DEVICE]
     sessions = world.sim.brokers[0].sessions
-    session = sessions.by_device[DEVICE]
+    session = sessions.by_client[DEVICE]
     said = []
     sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
     sessions._on_attach(device.local, wire.Attach(session.link_token, session.attach_sequence, session.token, (), ()))
@@ -174,7 +174,7 @@ def test_a_full_buffer_drops_from_the_kind_with_the_most_bytes():
 # ---- the handoff
 def test_a_repeated_batch_counts_once():
     handoffs = world_with_device().sim.brokers[0].sessions.handoffs
-    session = handoffs._sessions.by_device[DEVICE]
+    session = handoffs._sessions.by_client[DEVICE]
     session.previous_brokers = (PreviousBroker(3, 9, 0),)
     handoff = Handoff(session, 0.0, 1.0)
     holder = handoff.transfers[3]
@@ -186,7 +186,7 @@ def test_a_repeated_batch_counts_once():
 def test_a_stopped_buffer_is_kept_until_the_last_fetch():
     broker = world_with_device().sim.brokers[0]
     handoffs = broker.sessions.handoffs
-    session = broker.sessions.by_device[DEVICE]
+    session = broker.sessions.by_client[DEVICE]
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(BATCH_EVENTS + 1)]
     handoffs._stopped.put(DEVICE, StoppedBuffer(session.token, 1, 2, events, 99.0))
@@ -201,7 +201,7 @@ def test_a_returning_device_reclaims_its_stopped_buffer():
     world = world_with_device()
     handoffs = world.sim.brokers[0].sessions.handoffs
     device = world.sim.brokers[DEVICE].local
-    session = handoffs._sessions.by_device[DEVICE]
+    session = handoffs._sessions.by_client[DEVICE]
     message = wire.Attach(7, 9, session.token, (), ())
     events = [Entry(held(1))]
     for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):

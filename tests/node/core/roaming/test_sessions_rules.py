@@ -122,7 +122,7 @@ def test_digests_do_not_count_until_the_device_has_each_denial(monkeypatch):
 
 @pytest.mark.parametrize("way", ["unwant", "attach", "leave"])
 def test_withdrawn_filters_leave_their_room_to_others(monkeypatch, way):
-    monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.FilterLimit(3, 100, 1000))
+    monkeypatch.setattr(capacity, "SESSION_FILTERS", capacity.FilterLimit(3, 100, 1000))
     broker = LoneSessions()
     for name in "wxyz":
         filters = [parse(f"{name} = {number}") for number in range(4)]
@@ -249,7 +249,7 @@ def test_a_layer_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_bef
 
 
 def test_at_the_brokers_limit_only_an_absent_device_with_more_filters_gives_way(monkeypatch):
-    monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.FilterLimit(7, 100, 1000))
+    monkeypatch.setattr(capacity, "SESSION_FILTERS", capacity.FilterLimit(7, 100, 1000))
     broker = LoneSessions()
     filters = [parse(f"n = {number}") for number in range(10, 22)]
     broker.move_out(broker.attach(filters=filters[:1], device=10))

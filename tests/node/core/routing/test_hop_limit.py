@@ -5,6 +5,7 @@ import pytest
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.routing.hop_limit import MAX_LIMITED_BYTES, why_refused
 from roamcast.node.core.routing.local_clients import RequestError
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.client_world import ClientWorld
 
@@ -53,7 +54,7 @@ def test_on_the_tree_it_counts_radio_hops_and_not_tree_links(size):
     world.brokers[0].publish("c", LIMITED | {"@max_hops": 1}, bytes(size))
     world.run(1)
     assert [event.hop_count for event in world.received[2]] == [1]
-    assert world.brokers[0].routing.mode() == "tree"
+    assert mode_of(world.brokers[0].routing) == "tree"
 
 
 def test_an_event_of_exactly_four_kibibytes_may_have_a_limit():

@@ -14,7 +14,7 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.reconcile.timed import Timed
-from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.types import SESSION_PREFIX, EventId
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.tree_world import TreeWorld
@@ -285,7 +285,7 @@ def test_the_longest_name_and_payload_are_accepted_but_no_name_of_a_device():
     core.attach("n" * 64)
     assert core.clients.publish("n" * 64, {}, bytes(MAX_PAYLOAD)).sequence == 1
     with pytest.raises(RequestError, match="which is for devices"):
-        core.attach(f"{DEVICE_PREFIX}9")
+        core.attach(f"{SESSION_PREFIX}9")
 
 
 @pytest.mark.parametrize(("window", "linger"), [(4, 4), (60, 10)])

@@ -5,12 +5,12 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcast.node.device import STOP_DEADLINE, STOP_POLL_INTERVAL
 from roamcast.node.layers.durable.chain_table import ChainTable
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, LINGER
 from roamcast.node.layers.durable.program import Gap
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.stream import MAX_WAIT
+from roamcast.node.roaming_node import STOP_DEADLINE, STOP_POLL_INTERVAL
 from tests.node.support.recovery.durable_world import READER, DurableWorld, chain, publish_unrouted, subscribed_chain
 from tests.node.support.recovery.lone_subscriber import ASKING_TIME, log_request
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import pytest
 
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.layers.durable import chain_table
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.layers.durable.stream import MAX_WAIT
@@ -311,7 +312,7 @@ class MergeHistory(History):
         assert self.modes(range(self.device)) == {"broadcast"}
 
     def modes(self, hosts):
-        return {self.world.brokers[host].routing.mode() for host in hosts}
+        return {mode_of(self.world.brokers[host].routing) for host in hosts}
 
 
 class ManyFiltersHistory(History):

@@ -4,6 +4,7 @@ import pytest
 
 from roamcast.node.core.base import capacity
 from roamcast.node.core.routing.local_clients import RequestError
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.layers.durable.cursor import LogPosition
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
 from roamcast.node.layers.durable.program import Gap
@@ -83,7 +84,7 @@ def test_the_default_node_catches_up_in_every_mode(mode):
     world.run(15)
     world.boot(host)
     world.run(8)
-    assert world.brokers[host].routing.mode() == mode
+    assert mode_of(world.brokers[host].routing) == mode
     assert program.ids == expected
 
 

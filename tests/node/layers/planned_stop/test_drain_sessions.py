@@ -24,7 +24,7 @@ def finish(world):
     world.clock.run(50)
     assert not world.kinds("buffer_dropped")
     assert not any(fields["timed_out"] for *_, fields in world.kinds("planned_stop"))
-    assert sum(DEVICE in broker.sessions.by_device for broker in world.sim.brokers[:DEVICE] if broker) == 1
+    assert sum(DEVICE in broker.sessions.by_client for broker in world.sim.brokers[:DEVICE] if broker) == 1
     return world.got(DEVICE)
 
 

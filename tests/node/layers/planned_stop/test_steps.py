@@ -2,6 +2,7 @@
 
 import pytest
 
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.layers.planned_stop.steps import DEADLINE
 from tests.node.support.stop_world import StopWorld, grid, ring
 from tests.node.support.strategies.adaptive_world import leave_tree
@@ -65,7 +66,7 @@ def test_the_last_events_of_the_stopping_broker_arrive(mode):
     if mode == "broadcast":
         leave_tree(world.sim.brokers[0])
         world.run(4)
-    assert world.sim.brokers[3].routing.mode() == mode
+    assert mode_of(world.sim.brokers[3].routing) == mode
     for _ in range(10):
         world.publish(3, 0)
     world.sim.stop(3)

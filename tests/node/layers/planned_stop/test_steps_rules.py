@@ -17,13 +17,13 @@ class Stopping(LoneNode):
         super().__init__()
         self.ends = ends
         self.first = {}
-        routing = SimpleNamespace(mode=lambda: mode, links=[1, 2, 3])
+        routing = SimpleNamespace(is_on_tree=lambda: mode == "tree", links=[1, 2, 3])
         channels = SimpleNamespace(
             channels=lambda: [SimpleNamespace(link="idle"), SimpleNamespace(link="channel")], is_drained=self.has_ended
         )
         sessions = SimpleNamespace(
             begin=lambda: self.step("refuse devices"),
-            have_devices_moved=lambda: self.has_ended("moves"),
+            have_clients_moved=lambda: self.has_ended("moves"),
             transfer=lambda: self.step("transfer"),
             is_sending=lambda: not self.has_ended("sending"),
         )

@@ -7,6 +7,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.parts import message_codec
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.strategies.mesh.mpl.header import Header
 from roamcast.node.types import Peer
 from tests.node.support.client_world import subscriber
@@ -58,7 +59,7 @@ def test_a_one_way_link_ends_the_tree_only_if_it_comes_from_another_tree(links, 
         world.link(*link)
     world.hears[0].add(3)  # host 3 hears host 0
     world.run(40)
-    assert "".join(broker.routing.mode()[0] for broker in world.brokers.values()) == modes
+    assert "".join(mode_of(broker.routing)[0] for broker in world.brokers.values()) == modes
 
 
 def test_events_that_the_tree_has_lost_are_handed_over_to_the_broadcasts():
@@ -84,13 +85,13 @@ def test_a_node_that_starts_beside_a_network_without_a_tree_follows_at_the_first
         network.crash(2)
         network.records.clear()
         broker = network.boot(2)
-        assert broker.routing.mode() == "tree"
+        assert mode_of(broker.routing) == "tree"
         messages = []
         broker.hop_handlers[wire.Neighbors] = lambda sender, message, messages=messages: messages.append(message)
         while not messages:  # each beacon without a tree has NEIGHBORS
             assert network.advance(network.time + 5)
         broker.hop_handlers[wire.Neighbors] = broker.routing.hop_handlers[wire.Neighbors]
-        assert broker.routing.mode() == "broadcast"
+        assert mode_of(broker.routing) == "broadcast"
         assert [(one["node"], one["neighbor"]) for one in network.of_kind("mode_changed")] == [(2, 1)]
         network.run(3)
         network.publish(0, size=NEVER_FLOODED)
@@ -274,7 +275,7 @@ def test_a_roaming_client_fetches_its_buffer_across_the_change(old, new):
     leave_tree(world.sim.brokers[0])
     world.hear(device, [new])
     world.run(12)
-    assert [world.sim.brokers[host].routing.mode() for host in (1, 7)] == ["broadcast"] * 2
+    assert [mode_of(world.sim.brokers[host].routing) for host in (1, 7)] == ["broadcast"] * 2
     assert sorted(event for _, event in world.delivered[device]) == published
 
 

@@ -8,10 +8,10 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
-from roamcast.node.core.roaming.device import TOKEN_BYTES
-from roamcast.node.device import Device
+from roamcast.node.core.roaming.node import TOKEN_BYTES
 from roamcast.node.filters import parse
 from roamcast.node.host.control.protocol import BEFORE_BOOT
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.storage import LOG, StorageError
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions
@@ -108,7 +108,7 @@ class DurableWorld(RadioWorld):
             env.storage._uptime = lambda: self.time - self._booted_at[host]
             env.storage.open = lambda: plain_open()._replace(clock_offset=self._clock_offsets[host], has_rebooted=True)
         if host in self._devices:
-            return Device(host, epoch, config, env, decode, bytes([host]) * TOKEN_BYTES)
+            return RoamingNode(host, epoch, config, env, decode, bytes([host]) * TOKEN_BYTES)
         return Broker(host, epoch, config, env, decode)
 
     def boot(self, node):

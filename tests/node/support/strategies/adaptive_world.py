@@ -1,5 +1,6 @@
 """Brokers with the strategy `adaptive`, whose modes the tests set."""
 
+from roamcast.node.host.control.status import mode_of
 from roamcast.node.strategies.adaptive.mode import Cause
 from tests.node.support.radio_world import RadioWorld
 
@@ -56,7 +57,7 @@ class AdaptiveChain(RadioWorld):
 
     def modes(self):
         """Return the first letter of each host's mode."""
-        return "".join(broker.routing.mode()[0] for broker in self.brokers.values())
+        return "".join(mode_of(broker.routing)[0] for broker in self.brokers.values())
 
     def missing(self):
         """Return the lost pairs of host and event, among the publishers and subscriptions that have lasted."""

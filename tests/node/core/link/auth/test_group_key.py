@@ -15,11 +15,11 @@ from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.core.link.auth import challenge
 from roamcast.node.core.link.auth.keys import Key, Keyring
-from roamcast.node.device import Device
 from roamcast.node.host.network.udp import TIME_SLICE, UdpTransport, source
 from roamcast.node.host.recording.journal import JournaledBroker
 from roamcast.node.host.recording.journal_replay import JournalError, replay
 from roamcast.node.host.settings import Settings
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.roaming_world import DEVICE, World, broker_of, published
@@ -54,7 +54,7 @@ class KeyedWorld(World):
         env.unicast = lambda to, datagram: (self.capture.append((host, datagram)), unicast(to, datagram))
         epoch = 1_000_000 * self.seed - 1000 * incarnation + host
         if host == DEVICE:
-            return Device(host, epoch, config, env, decode, device_key(1, host), KEYS)
+            return RoamingNode(host, epoch, config, env, decode, device_key(1, host), KEYS)
         if host in self.journaled:
             return JournaledBroker(self.journals[host], host, epoch, config, env, decode, KEYS)
         return Broker(host, epoch, config, env, decode, KEYS)
@@ -319,7 +319,7 @@ def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session
     world.restart(DEVICE)
     world.run(8.0)
     assert broker_of(world) == 2
-    assert DEVICE not in world.sim.brokers[0].sessions.by_device
+    assert DEVICE not in world.sim.brokers[0].sessions.by_client
     assert world.delivers()
 
 

@@ -1,4 +1,4 @@
-"""The device that a roaming client runs: the core (core/roaming/device.py) with its layers."""
+"""The node that a roaming client runs: the core (core/roaming/node.py) with its layers."""
 
 from collections.abc import Callable
 
@@ -10,7 +10,7 @@ from roamcast.node.core.link.endpoint import Decode
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.relay import urgent_timeout
 from roamcast.node.core.roaming.broker_selection import BrokerSelector
-from roamcast.node.core.roaming.device import BaseDevice
+from roamcast.node.core.roaming.node import BaseRoamingNode
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.evictions import EvictionNotices
@@ -21,11 +21,11 @@ from roamcast.node.layers.signatures import Signatures
 from roamcast.node.layers.stalls import StallDetection
 from roamcast.node.types import Epoch, LinkId, NodeId
 
-STOP_DEADLINE = 5.0  # Real seconds after which a device stops although subscribers still fetch, as a broker does.
-STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping device is still needed.
+STOP_DEADLINE = 5.0  # Real seconds after which a client stops although subscribers still fetch, as a broker does.
+STOP_POLL_INTERVAL = 0.1  # Seconds between two checks whether a stopping client is still needed.
 
 
-class Device(BaseDevice):
+class RoamingNode(BaseRoamingNode):
     """Has the inputs of `Broker`, so it runs in every world. `keys` and `signing` are as for a broker."""
 
     def __init__(
@@ -68,7 +68,7 @@ class Device(BaseDevice):
     def drain(self, done: Callable[[], object]) -> None:
         """Call `done` once a broker has all events and durable subscribers have fetched, within `STOP_DEADLINE`.
 
-        After `move_out`, the device seeks no broker, and therefore does not wait.
+        After `move_out`, the client seeks no broker, and therefore does not wait.
         """
         deadline = self.env.now() + STOP_DEADLINE / self.config.time_scale
 

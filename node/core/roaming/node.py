@@ -1,4 +1,4 @@
-"""The device's side of moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4)."""
+"""The client's side of moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4)."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -22,7 +22,7 @@ from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.broker_selection import BrokerSelector
 from roamcast.node.core.roaming.keepalive import Keepalive
 from roamcast.node.core.roaming.previous_brokers import PreviousBroker
-from roamcast.node.core.roaming.selection_part import BrokerSelection, DeviceTransport
+from roamcast.node.core.roaming.selection_part import BrokerSelection, SelectionTransport
 from roamcast.node.core.roaming.solicitation import REPEAT_PAUSE, Solicitor
 from roamcast.node.core.roaming.uplink import Uplink
 from roamcast.node.core.routing.local_clients import LocalClients
@@ -39,7 +39,7 @@ TOKEN_BYTES = 16
 MAX_PREVIOUS_BROKERS = 8
 ATTACH_TIMEOUTS = (0.05, 0.1, 0.2, 0.4)  # s, for each transmission
 MOVE_OUT_TIMEOUTS = (0.05, 0.1, 0.1)
-CHOICE_DELAY = 0.02  # Seconds for which a device without a broker waits for further answers after the first.
+CHOICE_DELAY = 0.02  # Seconds for which a client without a broker waits for further answers after the first.
 
 
 class Phase(State):
@@ -63,7 +63,7 @@ TRANSITIONS: Transitions[Phase] = {
 
 @dataclass(slots=True, eq=False)
 class RemoteSession:
-    """A session at a broker that may still buffer events for this device."""
+    """A session at a broker that may still buffer events for this client."""
 
     broker: NodeId
     session: int
@@ -92,8 +92,8 @@ class Attachment:
         return self.phase in (Phase.ATTACHED, Phase.SERVED)
 
 
-class BaseDevice(Node):
-    """A device without layers. It has the inputs of a broker, plus `move_out`, `move_in` and `link_up`."""
+class BaseRoamingNode(Node):
+    """A client without layers. It has the inputs of a broker, plus `move_out`, `move_in` and `link_up`."""
 
     def __init__(
         self,
@@ -105,7 +105,7 @@ class BaseDevice(Node):
         token: bytes,
         keys: Keyring | None,
     ) -> None:
-        """`token` is the session token: 16 random bytes, kept across restarts, that tell two devices with the same id
+        """`token` is the session token: 16 random bytes, kept across restarts, that tell two clients with the same id
         apart. It is not a secret. Raises ValueError for another length."""
         if len(token) != TOKEN_BYTES:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
@@ -139,9 +139,9 @@ class BaseDevice(Node):
         self._attach_sequence = 0
         self._sessions: list[RemoteSession] = []  # earliest first
         self._left_at: float | None = None
-        self._served_at = self.env.now()  # when a broker last confirmed that it serves this device
+        self._served_at = self.env.now()  # when a broker last confirmed that it serves this client
         self._preferred: NodeId | None = None  # for the next attachment
-        transport = DeviceTransport(self.endpoint, self._selector)
+        transport = SelectionTransport(self.endpoint, self._selector)
         services = NodeServices(
             endpoint=self.endpoint,
             neighbors=self._selector,
@@ -177,11 +177,11 @@ class BaseDevice(Node):
         for layer in filter(None, layers):
             self.endpoint.layers.add(layer)
             self._hop_handlers.update(layer.hop_handlers)
-            self._layer_handlers.update(layer.device_handlers)
+            self._layer_handlers.update(layer.session_handlers)
 
     def _create_selection(self) -> BrokerSelection:
         selection = self.parts.allocate(implementations("broker_selection")[self.config.broker_selection], "handoff")
-        selection._attach_device(self, self._selector)
+        selection._attach_node(self, self._selector)
         selection.__init__()
         return cast(BrokerSelection, selection)
 
@@ -195,7 +195,7 @@ class BaseDevice(Node):
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
 
     def stop(self) -> None:
-        """Shut down, and notify the broker that the device will not return."""
+        """Shut down, and notify the broker that the client will not return."""
         if not self.endpoint.running:
             return
         if self._attachment is not None and self._attachment.is_open:
@@ -236,7 +236,7 @@ class BaseDevice(Node):
         self._keepalive.on_link_up()
 
     def is_established(self, node: NodeId) -> bool:
-        """Return whether the device is attached or attaching to this node."""
+        """Return whether the client is attached or attaching to this node."""
         return self._attachment is not None and self._attachment.broker.node == node
 
     def move_out(self) -> None:
@@ -254,7 +254,7 @@ class BaseDevice(Node):
 
     @property
     def broker(self) -> NodeId | None:
-        """The broker that the device is attached to, or None."""
+        """The broker that the client is attached to, or None."""
         if self._attachment is None or not self._attachment.is_open:
             return None
         return self._attachment.broker.node
@@ -355,7 +355,7 @@ class BaseDevice(Node):
             self._solicitor.start()
 
     def _lacks_broker(self) -> bool:
-        """Return whether the device wants a broker, and has none to try."""
+        """Return whether the client wants a broker, and has none to try."""
         return self._attachment is None and not self._suspended and not self._selector.eligible()
 
     def _on_overheard_solicit(self) -> None:
@@ -369,7 +369,7 @@ class BaseDevice(Node):
             self._keepalive.on_available()
 
     def _attach_to_best(self, exclude: NodeId | None = None) -> None:
-        """Attach to the best broker, unless the device is attached or suspended."""
+        """Attach to the best broker, unless the client is attached or suspended."""
         if self._attachment is not None or self._suspended:
             return
         chosen = self._choose_broker(exclude)
@@ -443,7 +443,7 @@ class BaseDevice(Node):
         attachment.remote = resumed or RemoteSession(sender.node, message.session)
         attachment.remote.path = message.path
         others = [entry for entry in self._sessions if entry is not attachment.remote]
-        # A broker has one session per device, which has taken over the events of any earlier one.
+        # A broker has one session per client, which has taken over the events of any earlier one.
         kept = [entry for entry in others if entry.broker != sender.node]
         self._sessions = [*kept, attachment.remote][-MAX_PREVIOUS_BROKERS:]
         attachment.enter(Phase.ATTACHED)
@@ -551,7 +551,7 @@ class BaseDevice(Node):
         if self._attachment is not None:
             self._leave(self._attachment, Phase.CLOSED, "unanswered")
         self._attach_to_best()
-        self._search()  # the answers to an earlier search may have expired while the device kept probing
+        self._search()  # the answers to an earlier search may have expired while the client kept probing
 
     def _announce_move(self, attachment: Attachment, reason: str) -> None:
         """moveOut: ask the broker to buffer events, and wait briefly for its confirmation."""
