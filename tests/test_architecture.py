@@ -13,7 +13,7 @@ import pytest
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.schema import generate
 from roamcast.node.strategies import strategy
-from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
+from tests.support.checkout import PACKAGES, ROOT, node_modules, relative, tracked_files
 
 # These may use sockets, threads and the clock.
 NODE_IO = ("node/host/", "node/client/", "extensions/deployment/")
@@ -38,13 +38,6 @@ RECONCILER_VARIANTS = (
     "tests/node/reconcile/*.py",
     "tests/node/support/reconcile/faulty_reconcilers.py",
 )
-
-
-def node_modules() -> list[Path]:
-    """Return the modules that a node and its programs load, including those of extensions."""
-    skipped = ("extensions/papers/experiments/", "extensions/papers/commands/", "extensions/rivals/adapters/")
-    folders = ("node", "extensions/papers", "extensions/rivals", "extensions/deployment/mqtt")
-    return [path for folder in folders for path in modules(folder) if not relative(path).startswith(skipped)]
 
 
 def modules(package: str) -> list[Path]:

@@ -155,13 +155,13 @@ class BaseBroker(Node):
         for component in link_layer + self.core.components:
             self.hop_handlers.update(component.hop_handlers)
             relay_handlers.update(component.relay_handlers)
-        self.neighbors.beacon_extensions.append(self.routing.beacon_status)
-        self.neighbors.beacon_extensions.append(self.load.for_beacon)
+        self.neighbors.beacon_additions.append(self.routing.beacon_status)
+        self.neighbors.beacon_additions.append(self.load.for_beacon)
         self.relay.set_handlers(relay_handlers, self._unhandled)
-        self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
-        self.neighbors.periodic_extensions.append(self.parts.beacon_messages)
+        self.neighbors.periodic_additions.append(self.routing.beacon_messages)
+        self.neighbors.periodic_additions.append(self.parts.beacon_messages)
         for layer in self.endpoint.layers.with_hook("beacon_messages"):
-            self.neighbors.periodic_extensions.append(layer.beacon_messages)
+            self.neighbors.periodic_additions.append(layer.beacon_messages)
         for layer in self.endpoint.layers:
             self.sessions.session_handlers.update(layer.session_handlers)
         if self._overhearing_layers:

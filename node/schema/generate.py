@@ -59,7 +59,6 @@ _KEYS = '''\
 
 from dataclasses import dataclass
 
-
 @dataclass(frozen=True, slots=True)
 class Keys:
     """The keys of a node's configuration with their defaults."""

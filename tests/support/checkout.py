@@ -28,6 +28,14 @@ def relative(path: Path) -> str:
     return path.relative_to(ROOT).as_posix()
 
 
+def node_modules() -> list[Path]:
+    """Return the modules that a node and its programs load, including those of extensions."""
+    skipped = ("extensions/papers/experiments/", "extensions/papers/commands/", "extensions/rivals/adapters/")
+    folders = ("node", "extensions/papers", "extensions/rivals", "extensions/deployment/mqtt")
+    paths = sorted(path for folder in folders for path in (ROOT / folder).rglob("*.py"))
+    return [path for path in paths if not relative(path).startswith(skipped)]
+
+
 def copy_checkout(target: Path, *extra_folders: str) -> Path:
     """Copy the product's source, the launcher and these folders into `target`, and return `target`."""
     for name in (*PACKAGES, "src", *extra_folders):

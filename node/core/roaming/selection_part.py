@@ -57,12 +57,12 @@ class BrokerSelection(Part):
     @property
     def broker(self) -> int | None:
         """The broker that the client is attached to, or None."""
-        return self.__node.broker
+        return self.__roaming_node.broker
 
     @property
     def subscriptions(self) -> tuple[Filter, ...]:
         """The distinct filters of the client."""
-        return self.__node.filters()
+        return self.__roaming_node.filters()
 
     def brokers(self) -> list[BrokerStatus]:
         """Return the brokers that the client can attach to: they are in range, and have not refused it lately."""
@@ -79,11 +79,11 @@ class BrokerSelection(Part):
         With `announce`, the client first tells its broker, and waits up to 0.25 s for the answer. That broker then
         stops sending at once. No event is lost either way.
         """
-        self.__node.change_broker(to, announce)
+        self.__roaming_node.change_broker(to, announce)
 
     # ---- the node's side
     def _attach_node(self, client: SelectingNode, selector: BrokerSelector) -> None:
-        self.__node = client
+        self.__roaming_node = client
         self.__selector = selector
 
 

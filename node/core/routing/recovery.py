@@ -1,4 +1,4 @@
-"""The interface between the core and an algorithm of epidemic recovery (extensions/papers/gossip/)."""
+"""The interface between the core and the algorithm that the setting `recovery` selects."""
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class Recovery(Component):
-    """An algorithm of extensions/papers/gossip/. The routing notifies it of each event and each change of the table."""
+    """Fetches lost events. The routing notifies it of each event and each change of the table."""
 
     def process_event(
         self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None

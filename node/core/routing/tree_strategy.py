@@ -35,7 +35,7 @@ class TreeStrategy(Strategy):
         self._load = ctx.budget.load
         self._record_events = ctx.record_events
         self._forwarding_layers = ctx.endpoint.layers.with_hook("forwarding")
-        self.blocked_link: LinkId | None = None  # closed to events during an exchange (overlay/exchange/colors.py)
+        self.blocked_link: LinkId | None = None  # closed to events while it is being replaced
         self.link_handlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,

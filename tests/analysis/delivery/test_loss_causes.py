@@ -9,6 +9,7 @@ import pytest
 from roamcast.analysis.delivery.loss_causes import DROPS
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
+from tests.support.checkout import node_modules
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -248,7 +249,7 @@ def test_delivered_pairs_have_no_cause(outcomes):
 def test_every_drop_reason_of_the_node_has_a_cause():
     calls = [
         call
-        for path in (ROOT / "node").rglob("*.py")
+        for path in node_modules()
         for call in ast.walk(ast.parse(path.read_text()))
         if isinstance(call, ast.Call) and call.args
     ]

@@ -10,6 +10,7 @@ from roamcast.analysis.report import run_details
 from roamcast.analysis.report.text import run_labels
 from roamcast.node.schema import record_values
 from tests.analysis.support.rundirs import Log
+from tests.support.checkout import node_modules
 
 ROOT = Path(__file__).parents[3]
 
@@ -92,7 +93,7 @@ def test_a_long_scenario_is_truncated(tmp_path):
 def test_every_reason_code_has_a_description(pattern, known):
     codes = {
         code
-        for path in (ROOT / "node").rglob("*.py")
+        for path in node_modules()
         for match in re.findall(pattern, path.read_text())
         for code in ([match] if isinstance(match, str) else match)
         if code

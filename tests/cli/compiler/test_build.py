@@ -33,9 +33,9 @@ DAEMON_TESTS = (
     "client/test_clients.py",
 )
 BRIDGE_TESTS = (
-    "client/mqtt/test_mosquitto.py::test_a_message_crosses_without_a_property_that_the_node_refuses",
-    "client/mqtt/test_mosquitto.py::test_brokers_agree_after_simultaneous_writes",
-    "client/mqtt/test_mosquitto.py::test_a_restarted_bridge_catches_up",
+    "../extensions/deployment/mqtt/test_mosquitto.py::test_a_message_crosses_without_a_property_that_the_node_refuses",
+    "../extensions/deployment/mqtt/test_mosquitto.py::test_brokers_agree_after_simultaneous_writes",
+    "../extensions/deployment/mqtt/test_mosquitto.py::test_a_restarted_bridge_catches_up",
 )
 
 # mypyc refuses an undeclared subclass only when it is instantiated.

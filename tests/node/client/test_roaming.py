@@ -270,7 +270,7 @@ def test_a_device_without_a_state_reports_each_gap_but_the_loss_of_its_own_log()
     ("given", "reported"),
     [
         ({"address": "127.0.0.1"}, "give only one of the two"),
-        ({"signing_key": "key"}, "signing_key belongs to one device"),
+        ({"signing_key": "key"}, "signing_key belongs to one client"),
         ({"config": NodeConfig(advertisements="on")}, 'use "off" everywhere'),
         ({"config": NodeConfig(tree="fixed")}, 'use "maodv" everywhere'),
     ],

@@ -15,7 +15,7 @@ def test_a_stored_description_gives_the_same_wire_format_and_takes_precedence_fo
     assert own.header.layout.format == current.header.layout.format
     for name, message in current.messages.items():
         fields = tuple(field._replace(doc="") for field in message.fields)
-        assert own.messages[name] == message._replace(doc="", fields=fields)
+        assert own.messages[name] == message._replace(doc="", fields=fields, traits=(), filters=(), reveals="")
     assert stored["records"].keys() == schema.records().keys()
     assert description.wires_of(own.header.version, own) == [own]
     assert description.wires_of(own.header.version) == [current]

@@ -3,7 +3,6 @@
 import ast
 import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -11,9 +10,9 @@ from roamcast.node import schema
 from roamcast.node.schema import record_values
 from roamcast.node.schema.record_values import TEXT_PATTERNS
 from tests.node.support.malformed import REASONS
+from tests.support.checkout import node_modules
 from tests.support.record_values import enumerations, unknown_values
 
-NODE = Path(__file__).parents[3] / "node"
 # Free text: names, hashes and sentences.
 FREE = set(
     "version client filter hash name s op events added removed setting ours theirs what machine key value address "
@@ -49,7 +48,7 @@ def test_documented_values_are_known():
 
 
 def test_values_in_the_nodes_source_are_known():
-    sources = (text for path in NODE.rglob("*.py") if re.search(r'(reason|cause|outcome)="', text := path.read_text()))
+    sources = (text for path in node_modules() if re.search(r'(reason|cause|outcome)="', text := path.read_text()))
     calls = [call for text in sources for call in ast.walk(ast.parse(text)) if isinstance(call, ast.Call)]
     entries = [
         (kind.value, key.arg, key.value.value)

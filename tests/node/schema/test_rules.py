@@ -30,7 +30,8 @@ REPORTS = [("", [NOTE]), ("overhearing = true", [WARNING]), ("overhearing = fals
 )
 def test_choices_switch_mechanisms_off(chosen, inactive):
     settings = NodeConfig(location_tables=True, **chosen)
-    assert {name for name in config.rules() if not settings.is_active(name)} == inactive
+    unasked = set() if "advertisements" in chosen else {"advertised_forwarding"}
+    assert {name for name in config.rules() if not settings.is_active(name)} == inactive | unasked
 
 
 @pytest.mark.parametrize("command", ["check", pytest.param("run --measure", marks=pytest.mark.extended)])

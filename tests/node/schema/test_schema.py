@@ -217,7 +217,7 @@ def test_a_message_keeps_its_options_and_only_its_last_bytes_may_be_omitted():
     table = GOOD["PING"] | {"inside": True, "priority": "urgent", "exchange": "unaffected", "fields": [number, tail]}
     message = schema.messages_from({"LONG_PING": table})["LONG_PING"]
     fields = schema.Field("a", Type("u8"), "a number", "ms"), schema.Field("b", Type("bytes", 4), "a tail", "", True)
-    assert message == ("LONG_PING", 1, "hop", "test", True, "a test", fields, "urgent", "unaffected")
+    assert message == ("LONG_PING", 1, "hop", "test", True, "a test", fields, "urgent", "unaffected", (), (), "")
     assert (message.class_name, message.required) == ("LongPing", 1)
     for change in ({"fields": [tail, number]}, {"fields": [number | {"omissible": True}]}, {"priority": "high"}):
         with pytest.raises(SchemaError, match="omissible|none of normal, urgent, backfill"):

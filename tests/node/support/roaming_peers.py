@@ -159,18 +159,18 @@ class LoneSessions(IdealChannels):
         return self.sessions.by_client[device]
 
     def move_out(self, session, leave=False):
-        self.from_device(wire.MoveOut(session.link_token, leave), session.device)
+        self.from_device(wire.MoveOut(session.link_token, leave), session.client)
 
     def stop_message(self, session, last_serial=0):
         """Return the STOP with which broker 1 asks for a session, after its device has attached there."""
         sequence = next(self._attach_sequences)
-        return wire.Stop(session.device, 1, sequence, sequence, TOKEN, ((BROKER, session.id, last_serial),), (1,), ())
+        return wire.Stop(session.client, 1, sequence, sequence, TOKEN, ((BROKER, session.id, last_serial),), (1,), ())
 
     def stay(self, session, seconds):
         """Let time pass while the device sends an ALIVE without a digest each second."""
         for _ in range(seconds):
             self.run(1)
-            self.from_device(wire.Alive(session.link_token, b""), session.device)
+            self.from_device(wire.Alive(session.link_token, b""), session.client)
 
     def handed_out(self):
         """Remove and return the sequence numbers of the events that were sent to devices."""

@@ -94,7 +94,7 @@ class World:
             def __setitem__(self, hop: str, session: Session) -> None:
                 def noting(event, published_at: float | None = None, late: bool = False) -> bool:
                     world.taken.append(
-                        (world.clock.now(), host, session.device, EventId(event.source, event.epoch, event.sequence))
+                        (world.clock.now(), host, session.client, EventId(event.source, event.epoch, event.sequence))
                     )
                     return deliver(session, event, published_at, late)
 

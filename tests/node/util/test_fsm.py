@@ -1,23 +1,24 @@
 """The transition tables of all state machines in the node."""
 
 import importlib
-import pkgutil
+import re
 
 import pytest
 
-from roamcast import node
 from roamcast.node.util.fsm import State, transition
+from tests.support.checkout import node_modules, relative
 
 
 def tables() -> dict[str, dict[State, set[State]]]:
     """Return the transition tables by module name."""
     found = {}
-    for module in pkgutil.walk_packages(node.__path__, "roamcast.node."):
-        if module.name.startswith("roamcast.extensions.deployment.mqtt."):  # needs an optional extra, and has no table
+    for path in node_modules():
+        if re.search("^TRANSITIONS", path.read_text(), re.MULTILINE) is None:
             continue
-        table = getattr(importlib.import_module(module.name), "TRANSITIONS", None)
+        name = "roamcast." + relative(path).removesuffix(".py").replace("/", ".")
+        table = importlib.import_module(name).TRANSITIONS
         if isinstance(table, dict) and all(isinstance(state, State) for state in table):
-            found[module.name] = table
+            found[name] = table
     return found
 
 

@@ -1,6 +1,6 @@
 """When leased routing is cheaper than flooding: jaeger-self-managing-thesis, sections 3.3.3 and 3.5.
 
-thesis/hierarchy.py does the runs, and reproduction/markov has the analysis.
+thesis/hierarchy.py does the runs, and markov/ has the analysis.
 """
 
 from collections.abc import Callable

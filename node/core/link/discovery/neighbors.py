@@ -92,7 +92,7 @@ MISSED_BYTES = 5
 # The other fields of HELLO and MISSED take at most this many bytes.
 FIXED_BYTES: Final = 45
 
-type Extension = Callable[[], Iterable[wire.Message]]
+type Addition = Callable[[], Iterable[wire.Message]]
 
 
 @lru_cache(maxsize=4096)  # most links have one of few histories
@@ -151,8 +151,8 @@ class Neighbors(Neighborhood):
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._greetings = Greetings(endpoint) if self._config.is_active("greetings") else None
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
-        self.beacon_extensions: list[Extension] = []  # return messages for each beacon
-        self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
+        self.beacon_additions: list[Addition] = []  # return messages for each beacon
+        self.periodic_additions: list[Addition] = []  # likewise every `hello_interval`, even if no beacon is due
         self.hop_handlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -378,19 +378,19 @@ class Neighbors(Neighborhood):
         self._timer = self._env.call_later(delay, self._on_beacon_timer)
         if due:
             self._send_beacon()
-        elif messages := self._extension_messages(self.periodic_extensions, wire.MAX_BODY - FIXED_BYTES):
+        elif messages := self._added_messages(self.periodic_additions, wire.MAX_BODY - FIXED_BYTES):
             self._endpoint.broadcast(*messages)
 
     def _send_beacon(self) -> None:
-        self._broadcast_beacon(self.periodic_extensions)
+        self._broadcast_beacon(self.periodic_additions)
 
-    def _broadcast_beacon(self, periodic: list[Extension]) -> None:
+    def _broadcast_beacon(self, periodic: list[Addition]) -> None:
         self._sequence += 1
         digests = tuple(self._listener.digests())[:MAX_DIGESTS]
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
-        extra = self._extension_messages(periodic, free_bytes - MIN_HEARD * HEARD_BYTES)
+        extra = self._added_messages(periodic, free_bytes - MIN_HEARD * HEARD_BYTES)
         free_bytes -= sum(map(wire.encoded_size, extra))
-        status = self._extension_messages(self.beacon_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
+        status = self._added_messages(self.beacon_additions, free_bytes - MIN_HEARD * HEARD_BYTES)
         status_bytes = sum([wire.encoded_size(message) for message in status if message.family == "neighbors"])
         free_bytes -= sum(map(wire.encoded_size, status))
         extra += status
@@ -418,11 +418,11 @@ class Neighbors(Neighborhood):
                 heard.append(entry.listing)
         return heard
 
-    def _extension_messages(self, extensions: list[Extension], free_bytes: int) -> list[wire.Message]:
+    def _added_messages(self, additions: list[Addition], free_bytes: int) -> list[wire.Message]:
         """Return the other components' messages that fit this beacon, and broadcast the rest separately."""
         fitting = []
-        for extension in extensions:
-            for message in extension():
+        for addition in additions:
+            for message in addition():
                 if (size := wire.encoded_size(message)) <= free_bytes:
                     fitting.append(message)
                     free_bytes -= size

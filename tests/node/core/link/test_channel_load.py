@@ -200,7 +200,7 @@ def test_only_the_heavy_sender_on_a_full_channel_is_congested_and_only_until_the
     world = MeshWorld(2, (0, 1), subscribers={1: A}, base_rate=1e6, data_rate=1e6)
     for step in range(400):
         if step == 300:
-            world.brokers[1].neighbors.beacon_extensions.remove(world.brokers[1].load.for_beacon)
+            world.brokers[1].neighbors.beacon_additions.remove(world.brokers[1].load.for_beacon)
             world.brokers[1].endpoint.broadcast(report(fresh=0.36))
         world.publish(0, size=1000, wait=0.02)
     assert [broker.is_congested() for broker in world.brokers.values()] == [True, False]

@@ -46,14 +46,12 @@ def test_filters_are_counted_where_messages_carry_any():
 
 
 def test_no_message_with_filters_is_missed():
-    from roamcast.node.core.link.traffic import _FILTERS
-
     holding = {
         message.name
         for message in schema.messages().values()
         if any(field.type.contains("filter") for field in message.fields)
     }
-    assert holding <= {kind.name for kind in _FILTERS}
+    assert holding <= {message.name for message in schema.messages().values() if message.filters}
 
 
 def test_each_interval_with_traffic_gets_its_own_record():

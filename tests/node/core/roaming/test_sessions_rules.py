@@ -239,7 +239,7 @@ def test_a_layer_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_bef
     session.deliver(event(1))
     broker.run(2)
     assert calls == [[WANTED], [OTHER], True]
-    to_device = [message for to, message in broker.sent if to == session.device]
+    to_device = [message for to, message in broker.sent if to == session.client]
     assert to_device == [
         wire.Attached(1, session.id, "", (0,)),
         greeting,

@@ -159,7 +159,7 @@ def test_a_beacon_lists_64_nodes_in_rotation_and_caps_the_depth(host):
 
 def test_extensions_shorten_the_list_to_no_less_than_32_nodes(host):
     extension = wire.ChannelFragment((), True, bytes(370))
-    host.neighbors.beacon_extensions.append(lambda: [extension] * 3)
+    host.neighbors.beacon_additions.append(lambda: [extension] * 3)
     host.neighbors.start()
     for node in range(2, 72):
         host.hello(node, 1)
@@ -324,8 +324,8 @@ def test_only_a_missed_that_names_this_node_brings_a_full_hello(host, named, ans
 
 def test_periodic_messages_keep_their_interval_while_the_beacons_back_off(host):
     periodic, status = wire.Reset(7), wire.Load(3, 4)
-    host.neighbors.periodic_extensions.append(lambda: [periodic])
-    host.neighbors.beacon_extensions.append(lambda: [status])
+    host.neighbors.periodic_additions.append(lambda: [periodic])
+    host.neighbors.beacon_additions.append(lambda: [status])
     host.is_idle = True
     host.neighbors.start()
     host.wait(4)
