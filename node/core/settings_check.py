@@ -82,7 +82,7 @@ class SettingsCheck(Component):
     def wrap_handlers(self, handlers: LinkHandlers) -> LinkHandlers:
         """Return the handlers with a check for TAGGED_EVENT, which all nodes route but only pull recovery sends."""
         handler = handlers.get(wire.TaggedEvent)
-        if handler is None or self._endpoint.config.recovery not in ("none", "push"):
+        if handler is None or "tagged" in self._endpoint.config.features():
             return handlers
 
         def tagged(link: LinkId, message: wire.Message) -> None:
