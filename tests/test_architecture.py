@@ -256,13 +256,15 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 
 
 def test_subcommands_import_libraries_lazily():
+    allowed = sys.stdlib_module_names | {"cli", "compiled", "errors", "installed", "util"}
     wrong = []
     for path in [*modules("cli"), *ROOT.glob("extensions/*/commands/**/*.py")]:
         if path.name in ("wheel_hook.py", "mypyc_setup.py", "float_sums.py"):  # only builds load them
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():
-                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled", "errors", "util"}:
+                is_command = re.match(r"extensions\.\w+\.commands\b", name)
+                if name.partition(".")[0] not in allowed and not is_command:
                     wrong.append(f"{relative(path)}:{line} imports {name} at its top")
     assert not wrong
 

@@ -296,7 +296,7 @@ def test_scout_replies_are_rate_limited():
 def test_spares_are_validated_and_bounded():
     world = chain_with_spares(3)
     fading = component(world.brokers[2], MakeBeforeBreak)
-    search = world.brokers[2].spare_search
+    search = component(world.brokers[2], SpareSearch)
     (_, link) = world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):

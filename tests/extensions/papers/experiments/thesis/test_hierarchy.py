@@ -8,6 +8,7 @@ from pytest import approx
 
 from roamcast.extensions.papers.experiments.markov import CompleteTree
 from roamcast.extensions.papers.experiments.thesis.hierarchy import Hierarchy, Parameters
+from tests.support.checkout import ROOT
 
 SMALL = Parameters(subscriptions=20_000, lifetime=60, refresh=60, classes=2, events=5, seed=1)
 
@@ -52,7 +53,6 @@ def test_without_subscriptions_events_only_climb_to_the_root():
 
 
 def test_the_index_maps_every_equation_and_figure_to_tests_that_exist():
-    root = Path(__file__).resolve().parents[4]
     table = (
         Path(__file__)
         .with_name("self_stabilizing_equations.md")
@@ -66,7 +66,7 @@ def test_the_index_maps_every_equation_and_figure_to_tests_that_exist():
         assert {n for low, high in spans for n in range(int(low), int(high or low) + 1)} == set(range(1, count + 1))
     for name in re.findall(r"`(test[^`]+)`", table):
         if name.endswith(".py"):
-            source = (root / name).read_text()
+            source = (ROOT / name).read_text()
         else:
             assert f"def {name}(" in source
 
