@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from roamcast import installed
+from roamcast.installed import modules as extension_modules
 from roamcast.node import schema
 from roamcast.node.schema.message import Message
 from roamcast.node.wire import messages
@@ -14,7 +14,7 @@ __all__ = ["BACKFILL", "CLASSES", "URGENT", "having", "select"]
 def _described_classes() -> dict[str, type[Message]]:
     """Set the class variables of the generated classes. Return the classes by their names in messages.toml."""
     generated = dict(vars(messages))
-    for module in installed.modules("messages"):
+    for module in extension_modules("messages"):
         generated.update(vars(module))
     classes: dict[str, type[Message]] = {}
     for name, table in schema.messages().items():

@@ -22,7 +22,7 @@ class MeshBroker(LoneSessions):
 
     def __init__(self, mode="flood", **config):
         super().__init__(**config)
-        self.mode = lambda: mode
+        self.is_on_tree = lambda: mode == "tree"
         self.fresh = 0.3  # share of the time
         self.routed, self.turns, self.charges = [], [], []
         router = SimpleNamespace(send=lambda hop, message: self.routed.append((hop, message)))
