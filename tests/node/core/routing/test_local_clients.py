@@ -284,7 +284,7 @@ def test_the_longest_name_and_payload_are_accepted_but_no_name_of_a_device():
     core = single_node()
     core.attach("n" * 64)
     assert core.clients.publish("n" * 64, {}, bytes(MAX_PAYLOAD)).sequence == 1
-    with pytest.raises(RequestError, match="which is for devices"):
+    with pytest.raises(RequestError, match="which is for sessions"):
         core.attach(f"{SESSION_PREFIX}9")
 
 

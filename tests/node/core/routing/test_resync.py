@@ -195,7 +195,7 @@ def test_a_link_without_an_agreeing_digest_for_forty_beacons_requests_a_snapshot
 def test_no_second_snapshot_leaves_while_the_first_is_unacknowledged():
     broker, link = linked_broker()
     for acknowledged, snapshots in [(0, 1), (0, 0), (1, 1)]:
-        broker.core.acknowledged_position = lambda link, position=acknowledged: position
+        broker.core.interceptor.acknowledged_position = lambda link, position=acknowledged: position
         broker.wait(10)
         broker.core.receive(link, wire.Resync(resync.ANY_POSITION))
         assert broker.core.take_sent() == [(1, "Snapshot", wire.Snapshot(0, True, ()))] * snapshots
