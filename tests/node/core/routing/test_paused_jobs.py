@@ -38,7 +38,7 @@ class History:
     def __init__(self, rng: random.Random, forwarding: str, advertised: bool) -> None:
         more = {"strategy": AdvertisedForwarding, "advertisements": "on"} if advertised else {}
         self.core = TreeWorld(1, forwarding, **more).cores[0]
-        self.core.acknowledged_position = self.core.sent_position
+        self.core.interceptor.acknowledged_position = self.core.sent_position
         self.routing = self.core.routing
         self.rng = rng
         self.advertised = advertised
