@@ -42,7 +42,7 @@ def _node_choices(keys: Mapping[str, Any]) -> Iterator[str]:
     preset = config.preset_defaults({"preset": keys.get("node.preset")})
     defaults = {**config.defaults(), **preset}
     for name in _VARIANTS:
-        if (choice := keys.get(f"node.{name}", defaults[name])) != defaults[name]:
+        if (choice := keys.get(f"node.{name}", defaults.get(name))) != defaults.get(name):
             yield f"{name} {choice}"
     for name, mechanism in _SWITCHES.items():
         if not keys.get(f"node.{name}", True) and name not in preset:

@@ -48,7 +48,7 @@ def candidates(scenario: Scenario, parts: Collection[str]) -> Iterator[Variant]:
 
 def _remedies(node: Mapping[str, Any]) -> Iterator[Variant]:
     def scaled(key: str, factor: float) -> dict[str, float]:
-        return {key: factor * node[key]}
+        return {key: factor * node.get(key, 0)}  # the key of a missing extension suits no scenario
 
     if "force_beacons" not in config.keys()["strategy"].choices[node["strategy"]].keys:  # it uses the neighbor table
         yield Variant("quicker beacons", scaled("hello_interval", 0.5), ("detection", "return"))
