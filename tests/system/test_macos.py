@@ -72,7 +72,7 @@ def test_every_module_of_the_laptop_can_be_imported():
         "analysis/**/[a-z]*.py",
         "cli/commands/**/[a-z]*.py",
         "extensions/deployment/**/[a-z]*.py",
-        "extensions/deployment/fleet/[a-z]*.py",
+        "extensions/papers/commands/[a-z]*.py",
     )
     paths = [path.relative_to(ROOT) for pattern in patterns for path in ROOT.glob(pattern)]
     program = "\n".join(f"import roamcast.{'.'.join(path.with_suffix('').parts)}" for path in paths)

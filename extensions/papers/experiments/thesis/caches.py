@@ -80,7 +80,7 @@ class _Cache(Cache):
     def __init__(
         self, capacity: int, periods: int, size: int, events: Groups, positions: Positions, published: Callable[[], int]
     ) -> None:
-        self._capacity = capacity
+        self._most_ids = capacity
         self._bytes = size
         self._events = events
         self._positions = positions
@@ -93,7 +93,7 @@ class _Cache(Cache):
     def end_period(self) -> tuple[bytes, Sample]:
         ends = self._ends
         ends.append(int(self._events.searchsorted(self._published())))
-        first = max(ends[0], ends[-1] - self._capacity)
+        first = max(ends[0], ends[-1] - self._most_ids)
         kept = self._events[first : ends[-1]]
         sample = kept if first > ends[0] else self._events[ends[1] : ends[-2]]
         bloom = _Filter()
