@@ -94,7 +94,7 @@ def commands() -> list[str]:
 
 def build_parser(name: str) -> Parser:
     """Return the parser of one of `commands()`. `arguments.walk` yields the parsers of its subcommands."""
-    command = _load(name)
+    command = load(name)
     parser = Parser(f"roamcast {name}", command.HELP)
     command.add_arguments(parser)
     return parser
@@ -114,7 +114,7 @@ def _dispatch(arguments: list[str]) -> int:
     name = arguments[0]
     if not any(name in names for names in GROUPS.values()) and name not in commands():
         raise UserError(f"{name}: no such command{suggest(name, commands())} (see `roamcast --help`)")
-    command = _load(name)
+    command = load(name)
     parser = build_parser(name)
     args, unknown = parser.parse_known_args(arguments[1:], command.Arguments())
     if "others" in command.Arguments.__annotations__:
@@ -128,7 +128,8 @@ def _dispatch(arguments: list[str]) -> int:
         return command.run(args)
 
 
-def _load(name: str) -> Command:
+def load(name: str) -> Command:
+    """Import the module of a subcommand. Raises UserError if it belongs to a missing extension."""
     if remedy := installed.why_missing("commands", name):
         raise UserError(f"{name}: {remedy}")
     module = installed.members("commands").get(name, f"roamcast.cli.commands.{name}")
@@ -143,5 +144,5 @@ def _print_help() -> None:
         if names:
             print(f"\n{title}:")
         for name in names:
-            print(f"  {name:<10}  {_load(name).HELP}")
+            print(f"  {name:<10}  {load(name).HELP}")
     print("\n`roamcast help COMMAND` describes a command; `roamcast --version` prints the version.")

@@ -1,13 +1,12 @@
 """The argument parser and its value types, across all commands."""
 
 import argparse
-import importlib
 import typing
 
 import pytest
 
 from roamcast.cli.arguments import walk
-from roamcast.cli.main import build_parser, commands
+from roamcast.cli.main import build_parser, commands, load
 from tests.support.command import here
 
 # Validated later, together with the file that they override.
@@ -46,7 +45,7 @@ def test_a_usage_error_is_one_line(tmp_path, arguments, message):
 @pytest.mark.parametrize("name", commands())
 def test_arguments_class_declares_every_option(name):
     actions = [action for parser in walk(build_parser(name)) for action in parser._actions]
-    declared = typing.get_type_hints(importlib.import_module(f"roamcast.cli.commands.{name}").Arguments)
+    declared = typing.get_type_hints(load(name).Arguments)
     assert {action.dest for action in actions if action.default != argparse.SUPPRESS} == declared.keys() - {"others"}
 
 

@@ -4,7 +4,7 @@ from roamcast.emulation import devices
 
 
 def test_a_roaming_host_gets_a_device_whose_token_depends_on_the_seed_and_the_host_but_not_the_epoch(monkeypatch):
-    monkeypatch.setattr(devices, "Device", lambda *arguments: arguments)
+    monkeypatch.setattr(devices, "RoamingNode", lambda *arguments: arguments)
 
     def make(seed, host, epoch):
         factory = devices.node_factory(seed, frozenset({1, 2}), lambda *arguments: ("broker", *arguments))

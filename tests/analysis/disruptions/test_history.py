@@ -51,7 +51,7 @@ def test_a_roaming_clients_contacts_date_its_moves(tmp_path):
 
 @pytest.mark.extended
 def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path, monkeypatch):
-    monkeypatch.setattr(walks, "_FieldDevice", walks.Device)  # like a `RoamingClient`, which records no contacts
+    monkeypatch.setattr(walks, "_FieldDevice", walks.RoamingNode)  # like a `RoamingClient`, which records no contacts
     walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
     assert truth.numbers["roam_away"] > 0.3
     assert walk.numbers["roam_moves"] == truth.numbers["roam_moves"]

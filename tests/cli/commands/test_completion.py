@@ -2,14 +2,13 @@
 
 import argparse
 import contextlib
-import importlib
 import io
 import shutil
 import subprocess
 
 import pytest
 
-from roamcast.cli.main import commands, main
+from roamcast.cli.main import commands, load, main
 
 # Completes the last of the given words, as bash does when Tab is pressed.
 ASK = """
@@ -58,7 +57,7 @@ def test_every_command_is_offered(offered):
 
 @pytest.mark.parametrize("name", commands())
 def test_every_flag_of_a_command_is_offered(offered, name):
-    module = importlib.import_module(f"roamcast.cli.commands.{name}")
+    module = load(name)
     parser = argparse.ArgumentParser()
     module.add_arguments(parser)
     flags = {flag for action in parser._actions for flag in action.option_strings}

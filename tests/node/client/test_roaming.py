@@ -96,7 +96,7 @@ def test_unsent_events_and_failures_are_reported(caplog):
             client._call(lambda: client._env.call_later(0.1, lambda: 1 / 0))
             list(client)
 
-    assert in_new_namespace(walk).startswith("ClientError: the device has failed: ")
+    assert in_new_namespace(walk).startswith("ClientError: the node has failed: ")
 
 
 def test_the_state_file_keeps_the_identity(tmp_path):
@@ -149,7 +149,7 @@ def test_host_records_are_written(tmp_path):
             with pytest.raises(ClientError, match="payload: found str"):
                 client.publish({"a": 2}, "refused")
             for _ in range(SAMPLE):  # no broker is in range
-                client._call(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
+                client._call(lambda: client._roaming_node.endpoint.broadcast(wire.Leave(1)))
         os.close(tap)
 
     in_new_namespace(walk)
@@ -232,7 +232,7 @@ def test_a_restarted_device_keeps_its_filters_and_continues_after_its_confirmed_
         sent = [client.publish({"n": n}, synced=n == 3) for n in (1, 2, 3)]
         events = [client.receive(PATIENCE, confirm=False) for _ in sent]
         client.confirm(events[0])
-        assert (client.broker, client.unsent, client._device.endpoint.keys) == (None, 3, keys)
+        assert (client.broker, client.unsent, client._roaming_node.endpoint.keys) == (None, 3, keys)
     assert list(checkpoint.subscriptions) == ["n > 0"]
     assert [(text, claim.number) for text, claim in checkpoint.claims] == [("m > 0", 1)]
     with connect() as client:

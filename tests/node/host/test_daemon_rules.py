@@ -68,7 +68,7 @@ def test_a_daemon_records_what_the_collection_needs_and_leaves_only_its_files(fo
 def test_a_broker_and_a_roaming_client_both_get_the_group_key(folder, capsys, token):
     _, keys = keyfile.add(folder / "keys")
     node = run_briefly(folder, token, keys=keys)
-    assert (isinstance(node, daemon.Device), node.endpoint.keys) == (token is not None, keys)
+    assert (isinstance(node, daemon.RoamingNode), node.endpoint.keys) == (token is not None, keys)
     assert "no group key" not in capsys.readouterr().err
 
 
