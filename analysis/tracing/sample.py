@@ -1,7 +1,8 @@
 """Selects what most deserves an explanation: losses, the slowest deliveries, and the costliest disruptions."""
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -9,7 +10,6 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.reasons import is_decided
-from roamcast.analysis.disruptions.text import costliest
 
 if TYPE_CHECKING:
     from roamcast.analysis.io.warehouse import RunTables
@@ -42,6 +42,18 @@ def slowest_deliveries(tables: RunTables, count: int) -> list[dict[str, Any]]:
     return list(pa.concat_tables(parts).sort_by(order).slice(0, count).to_pylist()) if parts else []
 
 
+def costliest[R: Mapping[str, Any]](rows: Iterable[R]) -> list[R]:
+    """Return the rows that cost something avoidable, those with the most losses and then with the most delay first."""
+    return sorted((row for row in rows if any(_cost(row))), key=_cost, reverse=True)
+
+
+def _cost(row: Mapping[str, Any]) -> tuple[float, float]:
+    """Without radio links, and in runs of earlier releases, nothing tells what was avoidable."""
+    if row["avoidable_pairs"] is None or math.isnan(row["avoidable_pairs"]):
+        return row["lost_expected_pairs"], row["delayed_pairs"]
+    return row["avoidable_pairs"], row["avoidable_delay"]
+
+
 def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:
     """Return all rows of `disruptions`: first the `costliest`, and then by the pairs that nobody could have saved."""
     order = [("lost_pairs", "descending"), ("delayed_pairs", "descending")]
@@ -49,13 +61,13 @@ def costliest_disruptions(tables: RunTables) -> list[dict[str, Any]]:
     return list({row["id"]: row for row in [*costliest(rows), *rows]}.values())
 
 
-def losses_by_disruption(tables: RunTables) -> defaultdict[str | None, Counter[int]]:
-    """Return the number of `lost_pairs` by the disruption's id and the subscriber's host."""
-    losses: defaultdict[str | None, Counter[int]] = defaultdict(Counter)
-    for batch in lost_pairs(tables, ["disruption", "node"]):
-        counts = batch.group_by(["disruption", "node"]).aggregate([([], "count_all")]).sort_by("node")
+def losses_by_disruption(tables: RunTables, column: str = "node") -> defaultdict[str | None, Counter[Any]]:
+    """Return the number of `lost_pairs` by the disruption's id and the values of another column."""
+    losses: defaultdict[str | None, Counter[Any]] = defaultdict(Counter)
+    for batch in lost_pairs(tables, ["disruption", column]):
+        counts = batch.group_by(["disruption", column]).aggregate([([], "count_all")]).sort_by(column)
         for row in counts.to_pylist():
-            losses[row["disruption"]][row["node"]] += row["count_all"]
+            losses[row["disruption"]][row[column]] += row["count_all"]
     return losses
 
 
