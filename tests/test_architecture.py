@@ -13,10 +13,10 @@ import pytest
 from roamcast.node.core.routing.strategy import Strategy
 from roamcast.node.schema import generate
 from roamcast.node.strategies import strategy
-from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
+from tests.support.checkout import PACKAGES, ROOT, node_modules, relative, tracked_files
 
 # These may use sockets, threads and the clock.
-NODE_IO = ("node/host/", "node/client/")
+NODE_IO = ("node/host/", "node/client/", "extensions/deployment/")
 IO_MODULES = {
     "asyncio",
     "multiprocessing",
@@ -34,7 +34,7 @@ IO_MODULES = {
 }
 RECONCILER_VARIANTS = (
     "node/reconcile/*.py",
-    "experiments/reproduction/**/*.py",
+    "extensions/papers/experiments/**/*.py",
     "tests/node/reconcile/*.py",
     "tests/node/support/reconcile/faulty_reconcilers.py",
 )
@@ -103,15 +103,17 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
 
 def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
-    for path in modules("node"):
-        allowed = sys.stdlib_module_names | {"node", "errors", "migrations", "toml_file", "cbor2"}
+    for path in node_modules():
+        allowed = sys.stdlib_module_names | {"node", "errors", "installed", "migrations", "toml_file", "cbor2"}
+        if relative(path).startswith("extensions/"):
+            allowed |= {"extensions"}
         if relative(path).startswith(NODE_IO):
             allowed |= {"trio"}
         if relative(path) == "node/client/asynchronous.py":
             allowed |= {"anyio"}
         if relative(path) == "node/mypyc.py":
             allowed |= {"mypy_extensions"}  # only for type checkers
-        if relative(path) == "node/client/mqtt/connection.py":
+        if relative(path) == "extensions/deployment/mqtt/connection.py":
             allowed |= {"paho"}  # an optional extra
         if relative(path) in ("node/core/link/auth/signing.py", "node/schema/encryption.py"):
             allowed |= {"cryptography"}  # an optional extra
@@ -124,7 +126,7 @@ def test_the_node_needs_only_cbor2_trio_and_anyio():
 @pytest.mark.extended
 def test_the_protocols_use_no_io_clock_or_global_randomness():
     wrong = []
-    for path in modules("node"):
+    for path in node_modules():
         if relative(path).startswith(NODE_IO):
             continue
         tree = parsed(path)
@@ -240,10 +242,10 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
     internal = {"table", "links", "hop_handlers", "routed_handlers", "message", *vars(Strategy)}.union(
         *map(private_names, bases)
     )
-    examples = [*modules("docs/examples/prophet"), *modules("node/strategies/baselines")]
+    examples = [*modules("docs/examples/prophet"), *modules("extensions/rivals/protocols")]
     for path in [
-        ROOT / "node/strategies/mesh/structureless.py",
-        ROOT / "node/strategies/mesh/semi_probabilistic.py",
+        ROOT / "extensions/papers/routing/structureless.py",
+        ROOT / "extensions/papers/routing/semi_probabilistic.py",
         *examples,
     ]:
         used = {name for _, name in imports(parsed(path)) if name.partition(".")[0] not in sys.stdlib_module_names}
@@ -254,13 +256,15 @@ def test_mesh_strategies_and_the_example_use_only_the_public_interface():
 
 
 def test_subcommands_import_libraries_lazily():
+    allowed = sys.stdlib_module_names | {"cli", "compiled", "errors", "installed", "util"}
     wrong = []
-    for path in modules("cli"):
+    for path in [*modules("cli"), *ROOT.glob("extensions/*/commands/**/*.py")]:
         if path.name in ("wheel_hook.py", "mypyc_setup.py", "float_sums.py"):  # only builds load them
             continue
         for item in parsed(path).body:
             for line, name in imports(item) if isinstance(item, ast.Import | ast.ImportFrom) else ():
-                if name.partition(".")[0] not in sys.stdlib_module_names | {"cli", "compiled", "errors", "util"}:
+                is_command = re.match(r"extensions\.\w+\.commands\b", name)
+                if name.partition(".")[0] not in allowed and not is_command:
                     wrong.append(f"{relative(path)}:{line} imports {name} at its top")
     assert not wrong
 

@@ -1,4 +1,4 @@
-"""The core of a broker: runs the routing core on the link layer, and serves local clients and roaming devices.
+"""The core of a broker: runs the routing core on the link layer, and serves local clients and roaming clients.
 
 Each component gets its collaborators in its constructor. One that must reach a later component calls the broker, whose
 listener interfaces are documented in base/interfaces.py.
@@ -14,9 +14,7 @@ from roamcast.node.core import overlay
 from roamcast.node.core.base.component import Component, HopHandlers
 from roamcast.node.core.base.group_commit import Database
 from roamcast.node.core.base.interfaces import Digest, TreeListener, TreeStatus
-from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.delivery import EventDelivery
-from roamcast.node.core.faults import Injection, Injector
 from roamcast.node.core.link.auth.keys import Keyring
 from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
@@ -29,10 +27,6 @@ from roamcast.node.core.link.unicast.one_hop import OneHopTransport
 from roamcast.node.core.link.unicast.relay import Relay
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.node import Node
-from roamcast.node.core.overlay.exchange.spare_search import SpareSearch
-from roamcast.node.core.overlay.maodv.tree import Maodv
-from roamcast.node.core.overlay.optimize.optimizer import Optimizer
-from roamcast.node.core.overlay.optimize.radio_costs import RadioCosts
 from roamcast.node.core.overlay.tree import Tree, TreeClass
 from roamcast.node.core.parts.drop_policy import choose_entry
 from roamcast.node.core.parts.host import PartHost
@@ -40,7 +34,7 @@ from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.sessions import Sessions
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.core.routing.restart_filter import RestartFilter
-from roamcast.node.core.routing_core import OPTIMIZERS, RoutingCore
+from roamcast.node.core.routing_core import RoutingCore
 from roamcast.node.core.settings_check import SettingsCheck
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
@@ -48,7 +42,7 @@ from roamcast.node.filters.location.geometry import Position
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.types import Epoch, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
-from roamcast.node.wire.events import AnyEvent, id_of
+from roamcast.node.wire.events import AnyEvent
 from roamcast.node.wire.messages import Beat
 
 TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in schema/config.toml
@@ -58,8 +52,7 @@ TREES: Mapping[str, TreeClass] = implementations("tree")  # by their names in sc
 class BaseBroker(Node):
     """A broker without layers. Call `install` before `start`. Raises ValueError if settings conflict.
 
-    `work_budget` is the number of steps per input (util/workqueue.py), or None for no limit. With `exchanges_links`,
-    the tree supports planned exchanges even if no setting needs them.
+    `work_budget` is the number of steps per input (util/workqueue.py), or None for no limit.
     """
 
     # A subclass may instrument these.
@@ -75,7 +68,6 @@ class BaseBroker(Node):
         decode: Decode,
         keys: Keyring | None,
         work_budget: int | None,
-        exchanges_links: bool,
     ) -> None:
         for conflict in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*conflict))
@@ -110,7 +102,6 @@ class BaseBroker(Node):
             source_router=self.source_router,
             delivery=self,
             create_tree=self._create_tree,
-            exchanges_links=exchanges_links,
             neighbors=self.neighbors,
             transport=transport,
             budget=self.budget,
@@ -122,11 +113,7 @@ class BaseBroker(Node):
         self.routing = core.routing
         self.store = core.store
         self._create_drop_policy()
-        self.settings_check = SettingsCheck(endpoint, self.links, self.tree, check_diameter="renewals" in core.features)
-        self.optimizer = self._create_optimizer()
-        self.spare_search: SpareSearch | None = None
-        if isinstance(self.tree, Maodv) and "exchanges" in self.tree.repair.uses:
-            self.require_spare_search()
+        self.settings_check = SettingsCheck(endpoint, self.links)
 
         # Clients
         advertiser = self.core.tree_routing if "advertised" in config.features() else None
@@ -140,7 +127,7 @@ class BaseBroker(Node):
         self.hop_handlers: HopHandlers = {}
         self._beacon_layers = endpoint.layers.with_hook("hello_received")
         self._overhearing_layers = endpoint.layers.with_hook("overheard")
-        self._injector: Injector | None = None
+        self._delivering_layers = endpoint.layers.with_hook("delivering")
 
     # ---- construction ----------------------------------------------------------------------------------------------
     def _create_tree(self, listener: TreeListener) -> Tree:
@@ -160,41 +147,23 @@ class BaseBroker(Node):
             policy.__init__()
             self.store.drop_policy = partial(choose_entry, policy)
 
-    def _create_optimizer(self) -> Optimizer | None:
-        if self.config.optimize == "none":
-            return None
-        costs = RadioCosts(self.endpoint, self.neighbors, self.qualities)
-        return OPTIMIZERS[self.config.optimize](self.core.optimizer_context(costs))
-
-    def require_spare_search(self) -> SpareSearch:
-        """Return the search for spare links. The tree must support planned exchanges."""
-        if self.spare_search is None:
-            tree = self.tree
-            exchange = self.core.exchange
-            assert isinstance(tree, Maodv), "required by config.toml"
-            assert exchange is not None, "required by config.toml"
-            search = SpareSearch(self.endpoint, self.neighbors, self.source_router, tree, self.qualities, exchange)
-            tree.switch_parent = search.switch_parent
-            self.spare_search = search
-        return self.spare_search
-
-    def install(self, *layers: Layer | None) -> None:
+    def install(self, *layers: Component | None) -> None:
         """Add the layers, and merge the handlers of all components. None stands for a layer that is turned off."""
-        self.core.add(self.spare_search, self.settings_check, self.sessions, self.optimizer, *layers)
+        self.core.add(self.settings_check, self.sessions, *layers)
         relay_handlers: HopHandlers = {}
         link_layer: list[Component] = [self.neighbors, self.load, self.links, self.relay, self.source_router]
         for component in link_layer + self.core.components:
             self.hop_handlers.update(component.hop_handlers)
             relay_handlers.update(component.relay_handlers)
-        self.neighbors.beacon_extensions.append(self.routing.beacon_status)
-        self.neighbors.beacon_extensions.append(self.load.for_beacon)
+        self.neighbors.beacon_additions.append(self.routing.beacon_status)
+        self.neighbors.beacon_additions.append(self.load.for_beacon)
         self.relay.set_handlers(relay_handlers, self._unhandled)
-        self.neighbors.periodic_extensions.append(self.routing.beacon_messages)
-        self.neighbors.periodic_extensions.append(self.parts.beacon_messages)
+        self.neighbors.periodic_additions.append(self.routing.beacon_messages)
+        self.neighbors.periodic_additions.append(self.parts.beacon_messages)
         for layer in self.endpoint.layers.with_hook("beacon_messages"):
-            self.neighbors.periodic_extensions.append(layer.beacon_messages)
+            self.neighbors.periodic_additions.append(layer.beacon_messages)
         for layer in self.endpoint.layers:
-            self.sessions.device_handlers.update(layer.device_handlers)
+            self.sessions.session_handlers.update(layer.session_handlers)
         if self._overhearing_layers:
             self.links.on_overheard = self._overheard
         self.core.link_handlers = self.settings_check.wrap_handlers(self.core.link_handlers)
@@ -276,15 +245,6 @@ class BaseBroker(Node):
         if sender.node in self.neighbors.two_way:
             self.settings_check.unhandled_message(sender.node, message)
 
-    def inject(self, injection: Injection) -> None:
-        """Corrupt the routing state for an experiment, and record the routing table from now on."""
-        if self._injector is None:
-            self._injector = Injector(self.endpoint, self.routing, self.core.link_handlers)
-            self._injector.watch(self.sessions, self.clients.advertising)
-            self.core.link_filters.append(self._injector.intercept)
-            self.core.add(self._injector)
-        self._injector.inject(injection)
-
     def set_position(self, position: Position) -> None:
         """Tell the node where it is. The position holds until the next call."""
         self.clients.locator.update(position)
@@ -294,8 +254,8 @@ class BaseBroker(Node):
 
     # ---- queries ---------------------------------------------------------------------------------------------------
     def is_established(self, node: NodeId) -> bool:
-        """Return whether the node is a two-way neighbor or an attached device."""
-        session = self.sessions.by_device.get(node)
+        """Return whether the node is a two-way neighbor or an attached roaming client."""
+        session = self.sessions.by_client.get(node)
         return node in self.neighbors.two_way or (session is not None and session.link is not None)
 
     def is_congested(self) -> bool:
@@ -312,21 +272,21 @@ class BaseBroker(Node):
 
     def _is_idle(self) -> bool:
         """Return whether no protocol needs to learn quickly of new and broken links."""
-        if self.sessions.by_device or (self.routing.tracks_links() and not self._is_steady_leaf()):
+        if self.sessions.by_client or (self.routing.tracks_links() and not self._is_steady_leaf()):
             return False
         return not any(layer.tracks_links() for layer in self.endpoint.layers.with_hook("tracks_links"))
 
     def _is_steady_leaf(self) -> bool:
         """Return whether nobody waits for this node's beacons: only children replace a link, and newcomers speak up."""
-        if not self.neighbors.is_steady() or self.routing.mode() != "tree":
+        if not self.neighbors.is_steady() or not self.routing.is_on_tree():
             return False
         return self.tree_neighbors() == [self.tree.status().parent]
 
     def _uses_contacts(self) -> bool:
         return any(layer.uses_contacts() for layer in self.endpoint.layers.with_hook("uses_contacts"))
 
-    def _is_attached(self, device: Peer) -> bool:
-        return self.sessions.is_attached(device)
+    def _is_attached(self, roaming_client: Peer) -> bool:
+        return self.sessions.is_attached(roaming_client)
 
     # ---- NeighborListener ------------------------------------------------------------------------------------------
     def neighbor_up(self, peer: Peer) -> None:
@@ -393,8 +353,6 @@ class BaseBroker(Node):
 
     # ---- Delivery ----------------------------------------------------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
-        if published_at is None:  # a late event may have crossed several trees
-            self.settings_check.path_observed(event.hop_count)
-        if self.optimizer is not None:
-            self.optimizer.consumed(id_of(event))
+        for layer in self._delivering_layers:
+            layer.delivering(event, published_at)
         return self.delivery.deliver(client, event, published_at)

@@ -8,10 +8,11 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from roamcast import toml_file
+from roamcast import installed, toml_file
 from roamcast.errors import RoamcastError
 from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
@@ -173,8 +174,9 @@ def _from_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) 
             "a run directory"
         )
     if _table(path, document, "hosts").get("numbers") == "names" and "root" in _table(path, document, "node"):
+        root = _table(path, document, "node")["root"]
         raise SettingsError(
-            f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node reads it as an id; '
+            f'{path}: node.root: found {root} with hosts.numbers = "names", but a node reads it as an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
     radio = _table(path, document, "radio")
@@ -278,7 +280,7 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     if isinstance(values.get("seeds"), list):
         values["seeds"] = seeds.join(values["seeds"])
     keys = known_keys() | {"parameters": Key("parameters", "table")}
-    problems = list(table_errors(keys, values))
+    problems = list(table_errors(keys, values, partial(installed.why_missing, "keys")))
     valid = _valid_values(keys, values)
     floats: dict[str, Any] = {name: float(value) for name, value in valid.items() if keys[name].kind == "float"}
     config = NodeConfig(**valid | floats)

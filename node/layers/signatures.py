@@ -15,8 +15,8 @@ from roamcast.node.core.link.auth.signing import SigningKeys
 from roamcast.node.core.link.endpoint import Endpoint
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
+from roamcast.node.wire.classes import CLASSES
 from roamcast.node.wire.events import AnyEvent, record_fields, untagged
-from roamcast.node.wire.messages import CLASSES
 
 # This many bytes before a signature tell a publisher's keys apart, so that a receiver verifies with only one.
 KEY_HINT_BYTES = 2
@@ -35,7 +35,7 @@ _INNER_FIELD: dict[type[wire.Message], int] = {
 
 
 class Signatures(Layer):
-    """Signs and verifies events for a broker or device."""
+    """Signs and verifies events for a broker or roaming client."""
 
     def __init__(self, endpoint: Endpoint, keys: SigningKeys | None) -> None:
         """None selects emulated keys. Raises ValueError without a group key, PluginError without the library."""

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 import reprlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from roamcast import installed
 from roamcast.node.schema import SchemaError, check_keys
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ class Choice(NamedTuple):
     needs: tuple[str, ...] = ()
     excludes: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
+    compared: tuple[str, ...] = ()
+    tables: int = 1
     plugin: Plugin | None = None  # its value is the class
     base: str = ""  # the built-in choice that a plugin extends, and counts as
     parameters: Mapping[str, Key] = {}  # a plugin's own keys, in the table `parameters`
@@ -64,6 +67,7 @@ class Key(NamedTuple):
     basic: bool = False
     shared: bool = False
     secret: bool = False
+    real_time: bool = False
     required: bool = False
     other_choices: str = ""  # for errors: how to add a choice
 
@@ -92,16 +96,25 @@ class Key(NamedTuple):
         if self.longest and len(value) > self.longest:
             return self.name, f"{len(value)} characters", f"at most {self.longest}"
         if self.choices and value not in self.choices:
+            if remedy := installed.why_missing("choices", f"{self.name}={value}"):
+                return self.name, quote(value), f"{alternatives(self.choices)}; {remedy}"
             others = f", or {self.other_choices}" if self.other_choices else ""
             return self.name, quote(value), alternatives(self.choices) + others
         return None
 
 
-def table_errors(keys: Mapping[str, Key], table: Mapping[str, Any]) -> Iterator[str]:
-    """Yield "KEY: problem" for each unknown key, invalid value and missing key of a table."""
+def table_errors(
+    keys: Mapping[str, Key], table: Mapping[str, Any], why_missing: Callable[[str], str | None] = lambda name: None
+) -> Iterator[str]:
+    """Yield "KEY: problem" for each unknown key, invalid value and missing key of a table.
+
+    `why_missing` may explain an unknown key.
+    """
     misspelled: list[str] = []
     for name, value in table.items():
-        if name not in keys:
+        if name not in keys and (remedy := why_missing(name)):
+            yield f"{name}: {remedy}"
+        elif name not in keys:
             near = get_close_matches(name, keys, 1)
             misspelled += near
             yield f"{name}: no such key" + (f"; did you mean {near[0]}?" if near else "")
@@ -115,7 +128,7 @@ def table_errors(keys: Mapping[str, Key], table: Mapping[str, Any]) -> Iterator[
 def parse_key(file: str, name: str, table: Mapping[str, Any]) -> Key:
     """Return the key that a table of a schema file defines. Raises SchemaError."""
     where = f"{file}: [{name}]"
-    optional = "default range at_least at_most longest unit basic shared secret required with keys choices"
+    optional = "default range at_least at_most longest unit basic shared secret real_time required with keys choices"
     check_keys(where, table, "type doc", optional)
     if table["type"] not in KINDS:
         raise SchemaError(f"{where} type: {table['type']!r} is none of {', '.join(KINDS)}")
@@ -132,9 +145,9 @@ def parse_key(file: str, name: str, table: Mapping[str, Any]) -> Key:
 
 def parse_choice(where: str, name: str, table: Mapping[str, Any]) -> Choice:
     """Return the choice that a table defines. Raises SchemaError, which starts with `where`."""
-    check_keys(where, table, required="doc", optional="part supplies needs excludes keys")
-    lists: dict[str, Any] = {key: tuple(table.get(key, ())) for key in CHOICE_LISTS}
-    return Choice(name, table["doc"], table.get("part", ""), **lists)
+    check_keys(where, table, required="doc", optional="part supplies needs excludes keys compared tables")
+    lists: dict[str, Any] = {key: tuple(table.get(key, ())) for key in (*CHOICE_LISTS, "compared")}
+    return Choice(name, table["doc"], table.get("part", ""), tables=table.get("tables", 1), **lists)
 
 
 def quote(value: object) -> str:

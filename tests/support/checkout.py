@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = ("analysis", "cli", "emulation", "experiments", "field", "mobility", "node", "topologies")
+PACKAGES = ("analysis", "cli", "emulation", "experiments", "extensions", "mobility", "node", "topologies")
 
 
 def tracked_files() -> list[Path]:
@@ -26,6 +26,14 @@ def tracked_files() -> list[Path]:
 def relative(path: Path) -> str:
     """Return the path from the checkout's root."""
     return path.relative_to(ROOT).as_posix()
+
+
+def node_modules() -> list[Path]:
+    """Return the modules that a node and its programs load, including those of extensions."""
+    skipped = ("extensions/papers/experiments/", "extensions/papers/commands/", "extensions/rivals/adapters/")
+    folders = ("node", "extensions/papers", "extensions/rivals", "extensions/deployment/mqtt")
+    paths = sorted(path for folder in folders for path in (ROOT / folder).rglob("*.py"))
+    return [path for path in paths if not relative(path).startswith(skipped)]
 
 
 def copy_checkout(target: Path, *extra_folders: str) -> Path:

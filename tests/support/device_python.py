@@ -14,11 +14,14 @@ import pytest
 
 from tests.support.checkout import ROOT, copy_checkout, relative
 
+_PAPERS = "colored_tree exchange fixed_tree gossip optimize routing stabilizing".split()
+_DEPLOYMENT = "commands/test_radio.py fleet/device fleet/management mqtt radio test_systemd_unit.py".split()
 TESTS = (
     "tests/node",
-    "tests/field/fleet/device",
-    "tests/field/fleet/management",
-    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output radio status sub".split()),
+    *(f"tests/extensions/papers/{name}" for name in _PAPERS),
+    *(f"tests/extensions/rivals/{name}" for name in ("protocols", "test_flooding.py", "test_mpr_flooding.py")),
+    *(f"tests/extensions/deployment/{name}" for name in _DEPLOYMENT),
+    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output status sub".split()),
 )
 TEST_PACKAGES = "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy".split()
 ABSENT_PACKAGES = ("pandas", "pyarrow", "orjson", "scapy", "shapely", "pyproj")
@@ -37,7 +40,7 @@ def install(version: str, folder: Path) -> Path:
     import uv
 
     from roamcast.cli.bootstrap import pip
-    from roamcast.field.fleet import device_package
+    from roamcast.extensions.deployment.fleet import device_package
 
     subprocess.run([find(version), "-I", "-m", "venv", "--without-pip", folder / "venv"], check=True)
     command = pip.command(Path(sys.executable), folder)
@@ -52,7 +55,7 @@ def install(version: str, folder: Path) -> Path:
 
 def make_tree(folder: Path) -> None:
     """Copy the checkout. The node's tests use the simulator, so the files outside the device package are backported."""
-    from roamcast.field.fleet import device_package
+    from roamcast.extensions.deployment.fleet import device_package
 
     copy_checkout(folder, "tests", "docs")
     on_devices = {relative(path.resolve()) for path in device_package.sources().values()}

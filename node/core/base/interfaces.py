@@ -112,7 +112,7 @@ class Radio(Broadcaster):
 # ---- link layer ----------------------------------------------------------------------------------------------------
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Neighborhood(Component):
-    """A neighbor table. This base class remains empty, as for a device, which sends no beacons.
+    """A neighbor table. This base class remains empty, as for a roaming client, which sends no beacons.
 
     Attributes:
         two_way: The two-way radio neighbors, which only the table itself modifies.
@@ -204,7 +204,7 @@ class Channels(Protocol):
 
 class TreeChannels(Channels, Protocol):
     def serves_tree(self, link: LinkId) -> bool:
-        """Return whether the channel is open and does not belong to a device."""
+        """Return whether the channel is open and does not belong to a roaming client."""
 
 
 class ManagedChannels(Channels, Protocol):
@@ -228,20 +228,8 @@ class TreeView(Protocol):
     def status(self) -> TreeStatus: ...
 
 
-COLORS = 3
-
-
-class Coloring(NamedTuple):
-    """The three trees of node/core/overlay/colored/tree.py at one broker."""
-
-    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees are reset
-    color: int  # of the new tree
-    links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
-    exchanged: bool  # somewhere, the current tree differs from the old one
-
-
 class Router(Protocol):
-    """The routing, as clients see it; `client` names a local client or a device's session."""
+    """The routing, as clients see it; `client` names a local client or a roaming client's session."""
 
     def subscribe(self, client: str, subscription: Filter) -> None: ...
     def unsubscribe(self, client: str, key: bytes) -> None: ...
@@ -249,22 +237,6 @@ class Router(Protocol):
         """Withdraw several filters in one pass."""
 
     def publish(self, event: wire.Event) -> None: ...
-
-
-class Exchanger(Protocol):
-    """The planned exchange of one tree link by another (exchange/)."""
-
-    @property
-    def busy(self) -> bool:
-        """Whether this node is locked for an exchange, or waits to retry its own."""
-
-    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
-        """Link this node, `cycle[0]`, to `cycle[-1]`, and remove the link between `cycle[old]` and `cycle[old + 1]`.
-
-        `cycle` is the tree path, of 3 to 128 nodes. `done` is called once, and never from within this call, with one
-        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is not a path of the tree);
-        refused (by the tree); link_lost, timeout or overflow (the exchange fell back).
-        """
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
@@ -279,16 +251,16 @@ class Advertiser(Protocol):
 
 
 class SessionRouter(Router, Protocol):
-    """The routing, as the sessions of roaming devices see it."""
+    """The routing, as the sessions of roaming clients see it."""
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Subscribe to several filters with as few messages as possible."""
 
-    def mode(self) -> str:
-        """Return how this node forwards events at present: "tree" or "broadcast"."""
+    def is_on_tree(self) -> bool:
+        """Return whether this node now forwards events along the tree, and not by mesh routing."""
 
     def session_missed(self, hop: str, since: float) -> None:
-        """Recover the events since a time (s) for a device whose buffer is missing, where backfill has no tree."""
+        """Recover the events since a time (s) for a client whose buffer is missing, where backfill has no tree."""
 
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
@@ -346,7 +318,7 @@ class ChannelOwner(Protocol):
 
         `reason` is channel (no ACK within `channel_give_up`), reset (the peer does not know the link), overflow (no
         capacity for a control message), malformed (reassembly failed), out_of_sync (the ends disagree on sequence
-        numbers) or superseded (a tree link has taken the id of a device's link).
+        numbers) or superseded (a tree link has taken the id of a roaming client's link).
         """
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
@@ -366,19 +338,6 @@ class LinkListener(ChannelOwner, Protocol):
 class SourceRouteListener(Protocol):
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message relayed along `route` has reached this node, its destination."""
-
-
-class ExchangeListener(Protocol):
-    """Receives planned link changes. The exchange updates channels and routing itself, without a reconciler."""
-
-    def retired(self, link: LinkId) -> None:
-        """The old link has left the tree."""
-
-    def adopted(self, link: LinkId) -> None:
-        """The new link has joined the tree."""
-
-    def link_message(self, link: LinkId, message: wire.Message) -> None:
-        """Handle a message of the tree that came over the new link before it was adopted here."""
 
 
 class TreeListener(Protocol):

@@ -36,8 +36,7 @@ class Backfill(Layer):
         self.link_handlers = {wire.EventRequest: self._sender.request_received}
         self._plain_routing: SubscriptionForwarding | None = None
         self._receiver: Receiver | None = None
-        is_plain = config.forwarding == "identity" and not config.is_active("location_tables")
-        if is_plain and isinstance(routing, SubscriptionForwarding):
+        if isinstance(routing, SubscriptionForwarding) and routing.announces_unchanged:
             self._plain_routing = routing
             self._receiver = Receiver(ctx, routing, self._sender)
             self.link_handlers[wire.BackfillOffer] = self._receiver.offer_received
@@ -57,7 +56,7 @@ class Backfill(Layer):
         self._sender.offer(link, missed, since)
 
     def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
-        """Give a device the stored events, and ask the tree for the rest. The device drops those that it has."""
+        """Give a client the stored events, and ask the tree for the rest. The client drops those that it has."""
 
         def deliver_stored() -> None:
             for entry in self._recent.missed(None, filters, since):
@@ -77,7 +76,7 @@ class Backfill(Layer):
     def link_removed(self, link: LinkId) -> None:
         self._store.remove_link(link)
         if self._receiver is not None:
-            self._receiver.abandon(link)
+            self._receiver.remove_link(link)
         self._sender.remove_link(link)
 
     def _names_filters(self, link: LinkId) -> bool:

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
-from roamcast.field.collect import collect
+from roamcast.extensions.deployment.collect import collect
 from tests.support.inputs import walks
 
 POWER_CUT = [{"at": 30.0, "host": 2, "action": "crash"}, {"at": 45.0, "host": 2, "action": "start"}]
@@ -56,7 +56,7 @@ def test_a_roaming_clients_contacts_date_its_moves(tmp_path):
 
 @pytest.mark.extended
 def test_without_contacts_no_time_without_a_broker_is_given_that_lacks_the_detection(tmp_path, monkeypatch):
-    monkeypatch.setattr(walks, "_FieldDevice", walks.Device)  # like a `RoamingClient`, which records no contacts
+    monkeypatch.setattr(walks, "_FieldDevice", walks.RoamingNode)  # like a `RoamingClient`, which records no contacts
     walk, truth = walk_and_truth(tmp_path, {"workload.roam": [5], "node.strategy": "subscription"})
     assert truth.numbers["roam_away"] > 0.3
     assert walk.numbers["roam_moves"] == truth.numbers["roam_moves"]

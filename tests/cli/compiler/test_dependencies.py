@@ -12,7 +12,7 @@ def names(paths):
 
 def test_a_build_depends_on_its_modules_and_their_imports():
     imported = {
-        "experiments/reproduction/thesis/underlay.py",
+        "extensions/papers/experiments/thesis/underlay.py",
         "node/strategies/mesh/mpl/header.py",
         "node/wire/__init__.py",
         "node/schema/config.py",
@@ -24,8 +24,8 @@ def test_a_build_depends_on_its_modules_and_their_imports():
 @pytest.mark.extended
 def test_a_build_does_not_depend_on_unrelated_modules():
     unrelated = {
-        "node/strategies/baselines/aodv.py",
-        "node/client/mqtt/bridge.py",
+        "extensions/rivals/protocols/aodv.py",
+        "extensions/deployment/mqtt/bridge.py",
         "mobility/io/ns2/reader.py",
         "emulation/runner.py",
     }

@@ -6,7 +6,8 @@ from collections import Counter, defaultdict
 import cbor2
 import pytest
 
-from roamcast.node import schema, wire
+from roamcast.extensions.papers import wire
+from roamcast.node import schema
 from roamcast.node.broker.broker import Broker
 from roamcast.node.core.link.auth import signing
 from roamcast.node.core.link.auth.keys import Key, Keyring
@@ -279,7 +280,7 @@ def test_devices_sign_and_verify_like_brokers(on):
     world = roaming(on)
     broker = world.sim.brokers[0]
     device = world.sim.brokers[DEVICE]
-    broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
+    broker.sessions.by_client[DEVICE].deliver(altered(world, 1))
     device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
     world.run(1)
     genuine = [world.publish(host, n=1) for host in (DEVICE, 1)]
@@ -295,7 +296,7 @@ def test_handoff_verifies_each_event(on):
     world = roaming(on)
     world.hear(DEVICE, [])
     world.run(0.5)
-    world.sim.brokers[0].sessions.by_device[DEVICE].deliver(altered(world, 1))
+    world.sim.brokers[0].sessions.by_client[DEVICE].deliver(altered(world, 1))
     genuine = [world.publish(0, n=number) for number in range(70)]  # more than one part
     world.hear(DEVICE, [1])
     world.run(15)

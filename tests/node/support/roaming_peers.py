@@ -8,9 +8,9 @@ from roamcast.node import wire
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
 from roamcast.node.core.roaming.sessions import Sessions
-from roamcast.node.device import Device
 from roamcast.node.filters import parse
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
+from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.support.lone_node import LoneNode
@@ -156,21 +156,21 @@ class LoneSessions(IdealChannels):
         self.from_device(wire.Attach(sequence, sequence, TOKEN, tuple(previous), tuple(paths)), device)
         self.from_device(wire.Want(tuple(filters)), device)
         self.from_device(wire.MoveIn(len(filters), 0), device)
-        return self.sessions.by_device[device]
+        return self.sessions.by_client[device]
 
     def move_out(self, session, leave=False):
-        self.from_device(wire.MoveOut(session.link_token, leave), session.device)
+        self.from_device(wire.MoveOut(session.link_token, leave), session.client)
 
     def stop_message(self, session, last_serial=0):
         """Return the STOP with which broker 1 asks for a session, after its device has attached there."""
         sequence = next(self._attach_sequences)
-        return wire.Stop(session.device, 1, sequence, sequence, TOKEN, ((BROKER, session.id, last_serial),), (1,), ())
+        return wire.Stop(session.client, 1, sequence, sequence, TOKEN, ((BROKER, session.id, last_serial),), (1,), ())
 
     def stay(self, session, seconds):
         """Let time pass while the device sends an ALIVE without a digest each second."""
         for _ in range(seconds):
             self.run(1)
-            self.from_device(wire.Alive(session.link_token, b""), session.device)
+            self.from_device(wire.Alive(session.link_token, b""), session.client)
 
     def handed_out(self):
         """Remove and return the sequence numbers of the events that were sent to devices."""
@@ -196,7 +196,7 @@ class LoneDevice(Outputs):
         self._positions = Counter()  # of the brokers' channels, by link token
         self.env.unicast = self._transmit
         self.env.broadcast = lambda datagram: None
-        self.device = Device(DEVICE, 1, self.config, self.env, token=TOKEN)
+        self.device = RoamingNode(DEVICE, 1, self.config, self.env, token=TOKEN)
         self.device.start()
         self.device.attach("app", lambda received: self.delivered.append(received.sequence))
         self.device.subscribe("app", WANTED)

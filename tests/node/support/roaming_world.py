@@ -94,7 +94,7 @@ class World:
             def __setitem__(self, hop: str, session: Session) -> None:
                 def noting(event, published_at: float | None = None, late: bool = False) -> bool:
                     world.taken.append(
-                        (world.clock.now(), host, session.device, EventId(event.source, event.epoch, event.sequence))
+                        (world.clock.now(), host, session.client, EventId(event.source, event.epoch, event.sequence))
                     )
                     return deliver(session, event, published_at, late)
 
@@ -189,7 +189,7 @@ class World:
 
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
     """Return (device, event) for each event that a broker buffers for a device."""
-    for device, session in broker.sessions.by_device.items():
+    for device, session in broker.sessions.by_client.items():
         yield from ((device, EventId(*held.event[:3])) for held in session.buffer._entries)
     for device, stopped in broker.sessions.handoffs._stopped.items():
         yield from ((device, EventId(*one.event[:3])) for one in stopped.events)

@@ -36,7 +36,8 @@ from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.util.timers import DriftFreeSchedule
 
-# The table has this many entries beside those of attached devices, which bounds the memory that forged ids can take.
+# The table has this many entries beside those of attached roaming clients, which bounds the memory that forged ids can
+# take.
 MAX_NEIGHBORS: Final = 256
 # Early beacons are triggered at most at this rate, per second. A node that is heard but never comes up would otherwise
 # trigger them without end.
@@ -91,7 +92,7 @@ MISSED_BYTES = 5
 # The other fields of HELLO and MISSED take at most this many bytes.
 FIXED_BYTES: Final = 45
 
-type Extension = Callable[[], Iterable[wire.Message]]
+type Addition = Callable[[], Iterable[wire.Message]]
 
 
 @lru_cache(maxsize=4096)  # most links have one of few histories
@@ -116,7 +117,7 @@ class Neighbors(Neighborhood):
         attached: Callable[[Peer], bool] = lambda peer: False,
         is_idle: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`attached(peer)` returns whether the peer is a device with a channel to this node.
+        """`attached(peer)` returns whether the peer is a roaming client with a channel to this node.
 
         `is_idle()` returns whether no protocol needs to learn quickly of a broken link.
         """
@@ -150,8 +151,8 @@ class Neighbors(Neighborhood):
         self._triggers = TokenBucket(TRIGGERED_BEACONS, self._env.now())
         self._greetings = Greetings(endpoint) if self._config.is_active("greetings") else None
         self._window_mask = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
-        self.beacon_extensions: list[Extension] = []  # return messages for each beacon
-        self.periodic_extensions: list[Extension] = []  # likewise every `hello_interval`, even if no beacon is due
+        self.beacon_additions: list[Addition] = []  # return messages for each beacon
+        self.periodic_additions: list[Addition] = []  # likewise every `hello_interval`, even if no beacon is due
         self.hop_handlers = {
             wire.Hello: self._on_hello,
             wire.News: self._on_delta,
@@ -377,19 +378,19 @@ class Neighbors(Neighborhood):
         self._timer = self._env.call_later(delay, self._on_beacon_timer)
         if due:
             self._send_beacon()
-        elif messages := self._extension_messages(self.periodic_extensions, wire.MAX_BODY - FIXED_BYTES):
+        elif messages := self._added_messages(self.periodic_additions, wire.MAX_BODY - FIXED_BYTES):
             self._endpoint.broadcast(*messages)
 
     def _send_beacon(self) -> None:
-        self._broadcast_beacon(self.periodic_extensions)
+        self._broadcast_beacon(self.periodic_additions)
 
-    def _broadcast_beacon(self, periodic: list[Extension]) -> None:
+    def _broadcast_beacon(self, periodic: list[Addition]) -> None:
         self._sequence += 1
         digests = tuple(self._listener.digests())[:MAX_DIGESTS]
         free_bytes = wire.MAX_BODY - FIXED_BYTES - DIGEST_BYTES * len(digests) - MISSED_BYTES * len(self._missed)
-        extra = self._extension_messages(periodic, free_bytes - MIN_HEARD * HEARD_BYTES)
+        extra = self._added_messages(periodic, free_bytes - MIN_HEARD * HEARD_BYTES)
         free_bytes -= sum(map(wire.encoded_size, extra))
-        status = self._extension_messages(self.beacon_extensions, free_bytes - MIN_HEARD * HEARD_BYTES)
+        status = self._added_messages(self.beacon_additions, free_bytes - MIN_HEARD * HEARD_BYTES)
         status_bytes = sum([wire.encoded_size(message) for message in status if message.family == "neighbors"])
         free_bytes -= sum(map(wire.encoded_size, status))
         extra += status
@@ -417,11 +418,11 @@ class Neighbors(Neighborhood):
                 heard.append(entry.listing)
         return heard
 
-    def _extension_messages(self, extensions: list[Extension], free_bytes: int) -> list[wire.Message]:
+    def _added_messages(self, additions: list[Addition], free_bytes: int) -> list[wire.Message]:
         """Return the other components' messages that fit this beacon, and broadcast the rest separately."""
         fitting = []
-        for extension in extensions:
-            for message in extension():
+        for addition in additions:
+            for message in addition():
                 if (size := wire.encoded_size(message)) <= free_bytes:
                     fitting.append(message)
                     free_bytes -= size
@@ -441,7 +442,7 @@ class Neighbors(Neighborhood):
     # ---- receiving beacons: `heard` has already made the sender's entry -----------------------
     def _on_hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]
-        if self._drop_if_device(entry) or self._binding.is_stale_hello(entry, hello.sequence):
+        if self._drop_if_roaming(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
         entry.decoder.reset(hello)
         if not entry.two_way:
@@ -474,7 +475,7 @@ class Neighbors(Neighborhood):
     def _on_delta(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         entry = self._table[sender.node]
         if (
-            self._drop_if_device(entry)
+            self._drop_if_roaming(entry)
             or (sequence := entry.expand_sequence(message.sequence, self._env.now())) is None
         ):
             return
@@ -487,10 +488,11 @@ class Neighbors(Neighborhood):
         if self._local.node in message.nodes:
             self._encoder.full_requested = True
 
-    def _drop_if_device(self, entry: Neighbor) -> bool:
-        """Drop a device's beacon and return True, or return False if the sender is no device.
+    def _drop_if_roaming(self, entry: Neighbor) -> bool:
+        """Drop a roaming client's beacon and return True, or return False if the sender is no roaming client.
 
-        Devices send no beacons. Forged ones would make a device a neighbor, and neighbors cannot attach.
+        Roaming clients send no beacons. Forged ones would make a roaming client a neighbor, and neighbors cannot
+        attach.
         """
         if entry.two_way or not self._attached(entry.peer):
             return False
@@ -582,7 +584,7 @@ class Neighbors(Neighborhood):
 
     # ---- up, suspected and down ---------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
-        if len(self.two_way) >= MAX_NEIGHBORS:  # possible, because former devices add entries
+        if len(self.two_way) >= MAX_NEIGHBORS:  # possible, because former roaming clients add entries
             self._endpoint.limiter.limit_reached("neighbors", MAX_NEIGHBORS)
             return
         entry.two_way = True

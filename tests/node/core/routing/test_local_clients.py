@@ -4,17 +4,17 @@ from functools import partial
 
 import pytest
 
+from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.base.interfaces import PUBLISHERS
-from roamcast.node.core.routing.advertisements import AdvertisedForwarding
 from roamcast.node.core.routing.local_clients import MAX_PAYLOAD, RequestError
 from roamcast.node.core.routing.subscription import SubscriptionForwarding
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.reconcile.timed import Timed
-from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.types import SESSION_PREFIX, EventId
 from roamcast.node.wire.options import EventOptions
 from tests.node.support.reconcile.lone_broker import LoneBroker
 from tests.node.support.reconcile.tree_world import TreeWorld
@@ -284,8 +284,8 @@ def test_the_longest_name_and_payload_are_accepted_but_no_name_of_a_device():
     core = single_node()
     core.attach("n" * 64)
     assert core.clients.publish("n" * 64, {}, bytes(MAX_PAYLOAD)).sequence == 1
-    with pytest.raises(RequestError, match="which is for devices"):
-        core.attach(f"{DEVICE_PREFIX}9")
+    with pytest.raises(RequestError, match="which is for sessions"):
+        core.attach(f"{SESSION_PREFIX}9")
 
 
 @pytest.mark.parametrize(("window", "linger"), [(4, 4), (60, 10)])
