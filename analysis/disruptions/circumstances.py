@@ -18,20 +18,11 @@ from roamcast.analysis.definitions.reasons import OUT_OF_RANGE, SUBSCRIBER_DOWN
 from roamcast.analysis.disruptions.episodes import Episode, Gap, Span
 from roamcast.analysis.disruptions.host_sets import HostSet, only
 from roamcast.analysis.disruptions.paths import path_changes
-from roamcast.analysis.disruptions.waits import Wait
+from roamcast.analysis.disruptions.waits import Circumstance, Wait
 from roamcast.analysis.network.intervals import iter_rows
 from roamcast.analysis.network.timeline import Timeline
 
 _BEGAN = attrgetter("began")
-
-
-class Circumstance(NamedTuple):
-    """The state of two hosts, which lasts until the next one begins."""
-
-    began: float
-    obstacle: str | None  # SUBSCRIBER_DOWN, OUT_OF_RANGE, or None if the protocol was free to deliver
-    episode: Episode | None  # that parted them
-    path: Span  # without an obstacle, the whole time for which the radio path lasted
 
 
 class _Parting(NamedTuple):

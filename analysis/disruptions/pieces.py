@@ -10,9 +10,8 @@ from operator import attrgetter
 
 from roamcast.analysis.definitions.reasons import CAUSE_OF_REASON, OUT_OF_RANGE, SEEN_FROM_OUTSIDE, SUBSCRIBER_DOWN
 from roamcast.analysis.delivery.evidence import Evidence
-from roamcast.analysis.disruptions.circumstances import Circumstance
 from roamcast.analysis.disruptions.episodes import Episode, Span
-from roamcast.analysis.disruptions.waits import Wait
+from roamcast.analysis.disruptions.waits import Circumstance, Wait
 
 _SAMENESS = attrgetter("cause", "episode", "avoidable", "path")  # Neighbors that agree in these are one piece.
 

@@ -7,26 +7,34 @@ delay of its flow, which also cancels a constant offset between two clocks.
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
 from roamcast.analysis.definitions.reasons import HELD_UP, is_decided
 from roamcast.analysis.delivery.outcomes import Flow, Sequel
+from roamcast.analysis.disruptions.episodes import Episode, Span
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from roamcast.analysis.disruptions.circumstances import Circumstance
-    from roamcast.analysis.disruptions.episodes import Episode
     from roamcast.analysis.io.run import MeasurementConfig
 
 COLUMNS = [
     *("event", "source", "node", "client", "published", "delivered", "latency", "bound", "reason", "detail"),
     *("near", "far", "local", "connected", "in_time", "node_down"),
 ]
+
+
+class Circumstance(NamedTuple):
+    """The state of two hosts, which lasts until the next one begins."""
+
+    began: float
+    obstacle: str | None  # SUBSCRIBER_DOWN, OUT_OF_RANGE, or None if the protocol was free to deliver
+    episode: Episode | None  # that parted them
+    path: Span  # without an obstacle, the whole time for which the radio path lasted
 
 
 @dataclass(slots=True, eq=False)

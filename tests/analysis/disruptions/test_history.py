@@ -24,7 +24,9 @@ def walk_and_truth(folder, settings: dict):
     assert len(truth.disruptions) >= 5
     assert in_order(walk)[RECORDED].equals(in_order(truth)[RECORDED])
     if walk.run.radio_known:  # Otherwise nothing tells which of several breaks kept two hosts out of range longest.
-        assert in_order(walk)["lost_pairs"].equals(in_order(truth)["lost_pairs"])
+        # Observed contacts begin a little late, so a late event at the edge of the bound may count for another break.
+        assert (in_order(walk)["lost_pairs"] - in_order(truth)["lost_pairs"]).abs().max() <= 1
+        assert walk.disruptions["lost_pairs"].sum() == truth.disruptions["lost_pairs"].sum()
     assert_close(walk, truth, ["noticed", "joined", "reconciled"], 0.001)
     return walk, truth
 
