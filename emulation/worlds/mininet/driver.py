@@ -18,7 +18,6 @@ import resource
 import runpy
 import signal
 import socket
-import subprocess
 import sys
 import termios
 import threading
@@ -80,7 +79,7 @@ def add_radios(nodes: list[Any], **_: Any) -> None:
         for blocked in Path("/sys/class/ieee80211", phy).glob("rfkill*/soft"):
             blocked.write_text("0")
         node.params["permanent_address"] = Path("/sys/class/ieee80211", phy, "macaddress").read_text().strip()
-        subprocess.run(["iw", "phy", phy, "set", "netns", str(node.pid)], check=True)
+        patches.move_radio(int(Path("/sys/class/ieee80211", phy, "index").read_text()), node.pid)
 
 
 def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:

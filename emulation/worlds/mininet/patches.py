@@ -17,6 +17,7 @@ GENERIC_HEADER = struct.Struct("=IHHIIBBH")  # length, family, flags, sequence, 
 REQUEST, ACKNOWLEDGE, NLMSG_ERROR = 1, 4, 2  # netlink(7)
 CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2  # include/uapi/linux/genetlink.h
 NEW_RADIO, CUSTOM_REGULATION, RADIO_NAME = 4, 12, 17  # drivers/net/wireless/mac80211_hwsim.h
+SET_NAMESPACE, WIPHY, PID = 49, 1, 82  # include/uapi/linux/nl80211.h
 REGULATIONS = Path("/lib/firmware/regulatory.db")
 
 Name = tuple[str, str]  # of a node, and of its interface
@@ -58,6 +59,19 @@ def replace_hwsim_mgmt() -> None:
 
 def new_radio(name: str) -> int:
     """Create a mac80211_hwsim radio in this network namespace, and return its id. Raises OSError."""
+    settings = {RADIO_NAME: name.encode() + b"\0"}
+    if not knows_countries():  # so that the radio may still send at 5 GHz
+        settings[CUSTOM_REGULATION] = bytes(4)
+    return _command("MAC80211_HWSIM", NEW_RADIO, settings)
+
+
+def move_radio(index: int, pid: int) -> None:
+    """Move the radio with this wiphy index into a process's network namespace. Raises OSError."""
+    _command("nl80211", SET_NAMESPACE, {WIPHY: struct.pack("=I", index), PID: struct.pack("=I", pid)})
+
+
+def _command(family_name: str, command: int, settings: dict[int, bytes]) -> int:
+    """Send a command of generic netlink, and return the code in its acknowledgement. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC) as sock:
 
         def request(family: int, flags: int, command: int, fields: dict[int, bytes]) -> bytes:
@@ -68,16 +82,14 @@ def new_radio(name: str) -> int:
             reply = sock.recv(MAX_REPLY_BYTES)
             kind, code = struct.unpack_from("=4xH10xi", reply)
             if kind == NLMSG_ERROR and code < 0:
-                raise OSError(-code, os.strerror(-code), name)
+                raise OSError(-code, os.strerror(-code), family_name)
             return reply
 
-        attributes = request(CONTROLLER, REQUEST, GET_FAMILY, {FAMILY_NAME: b"MAC80211_HWSIM\0"})[GENERIC_HEADER.size :]
+        description = request(CONTROLLER, REQUEST, GET_FAMILY, {FAMILY_NAME: family_name.encode() + b"\0"})
+        attributes = description[GENERIC_HEADER.size :]
         while (header := struct.unpack_from("=HHH", attributes))[1] != FAMILY_ID:
             attributes = attributes[header[0] + -header[0] % 4 :]
-        settings = {RADIO_NAME: name.encode() + b"\0"}
-        if not knows_countries():  # so that the radio may still send at 5 GHz
-            settings[CUSTOM_REGULATION] = bytes(4)
-        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, NEW_RADIO, settings)
+        acknowledgement = request(header[2], REQUEST | ACKNOWLEDGE, command, settings)
         return int(struct.unpack_from("=16xi", acknowledgement)[0])
 
 
