@@ -134,5 +134,5 @@ def test_a_run_that_did_not_end_cleanly_is_not_valid(tmp_path, outcome, is_valid
 
 def test_only_a_run_with_devices_depends_on_the_code_for_them():
     hosts = {"count": 2, "1": {"position": [0, 0]}}
-    assert "field" not in backends.analysing_backend({"hosts": hosts}).packages
-    assert "field" in backends.analysing_backend({"hosts": hosts | {"0": {"ssh": "pi"}}}).packages
+    assert "extensions" not in backends.analysing_backend({"hosts": hosts}).packages
+    assert "extensions" in backends.analysing_backend({"hosts": hosts | {"0": {"ssh": "pi"}}}).packages
