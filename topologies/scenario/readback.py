@@ -48,7 +48,7 @@ def _paths(scenario: Scenario) -> Iterator[str]:
         for host in scenario.followers:
             yield f"{_name(scenario, host)} {_path(movement.trajectories[host], movement.duration)}"
     elif movement.link_table is None:
-        for first in np.unique(movement.links[["i", "j"]])[:MAX_SUBJECTS].tolist():
+        for first in np.unique(movement.links[["i", "j"]]).tolist():
             spans = movement.links[(movement.links.i == first[0]) & (movement.links.j == first[1])]
             periods = [_period(up, down, movement.duration) for _, _, up, down in spans.tolist()]
             yield f"{_name(scenario, first[0])} meets {_name(scenario, first[1])} {_first(periods)}"

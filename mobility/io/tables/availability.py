@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -15,31 +14,41 @@ from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.tables import sessions
-from roamcast.mobility.io.tables.accounting import read_accounted
+from roamcast.mobility.io.tables.accounting import note_unused, read_accounted
+from roamcast.mobility.io.tables.accounting.evidence import MEASURES
 from roamcast.mobility.io.tables.accounting.hosts import HostOf
 from roamcast.mobility.io.tables.availability_rows import TOTALS, Rows, looks_back, read_changes, read_periods
 from roamcast.mobility.io.tables.column import MISSING, Cells, is_numeric
 from roamcast.mobility.io.tables.dates import CLOCK, DATE
-from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, name_in, roles_by_heading
+from roamcast.mobility.io.tables.headings import (
+    DATE_HEADINGS,
+    HOST_HEADINGS,
+    TIME_HEADINGS,
+    name_in,
+    roles_by_heading,
+    words_in,
+)
 from roamcast.mobility.io.tables.sessions import Period
-from roamcast.mobility.io.tables.states import IS_UP, word
-from roamcast.mobility.io.tables.table import FREE_TEXT, Kind, NoColumns, Table, read_table
+from roamcast.mobility.io.tables.states import DOWN_HEADINGS, IS_UP, upright, word
+from roamcast.mobility.io.tables.table import FREE_TEXT, SKIPPED, Kind, NoColumns, Table, read_table
 from roamcast.mobility.io.tables.times import PERIOD_ROLES, read_moments
 from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.values import quote
 
 _ROLES = roles_by_heading(
     {
         "time": f"{TIME_HEADINGS} eventtime",
         "date": DATE_HEADINGS,
         "node": f"nodenum machine machineid server serverid peer peerid {HOST_HEADINGS}",
-        "state": "newstate newstatus state status updown eventtype event action type available alive reachable",
+        "state": "newstate newstatus state status updown eventtype event action type available alive reachable "
+        "isdown isoffline",
         "start": "start starttime eventstarttime started startedat begin since from",
         "end": "end endtime eventendtime eventstoptime ended endedat stop stoptime until to",
         "duration": "duration length",
-        "down": "down downat offline leave left disconnected failed failedat failure failuretime failurestart "
+        "down": "down downat offline leave leaves left disconnected failed failedat failure failuretime failurestart "
         "faultstart outagestart probstarted sessionend downtime",
-        "up": "up upat online join joined connected repaired repairedat repairtime restored recovered recoverytime "
-        "failureend faultend outageend probfixed sessionstart uptime",
+        "up": "up upat online join joins joined connected repaired repairedat repairtime restored recovered "
+        "recoverytime failureend faultend outageend probfixed sessionstart uptime",
         "cause": "cause reason",
     }
 )
@@ -56,6 +65,7 @@ _SHAPES = (
 )
 _REMARKS = ("note", "notes", "remark", "remarks", "comment", "comments")
 _COLUMNS_HINT = 'name them in order, such as columns = "time,node,state", "node,up,down" or "node,-,down,up"'
+_FLAG_HINT = 'a column whose 1 means down is "down", as in "time,node,down"'
 
 
 class Availability(NamedTuple):
@@ -78,6 +88,9 @@ def _select(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
         index = {role: column for role, column in index.items() if role not in totals}
     if "up" in index and "down" not in index and "time" in index:  # a flag
         index.setdefault("state", index["up"])
+    has_down_flag = "down" in index and name_in(headings[index["down"]], DOWN_HEADINGS)
+    if has_down_flag and "time" in index and not index.keys() & {"up", "duration"}:
+        index.setdefault("state", index["down"])
     if index.keys() >= {"start", "state"} and not index.keys() & {"time", "end", "duration"}:
         index["time"] = index.pop("start")
     for shape in _SHAPES:
@@ -103,7 +116,8 @@ def _infer_headings(cells: Sequence[str]) -> list[str]:
 def _select_hosts(index: dict[str, int], headings: Sequence[str]) -> dict[str, int]:
     """Return the time, and each other column as a host, whose role is its number."""
     clock = {role: index[role] for role in ("time", "date") if role in index}
-    hosts = [column for column, cell in enumerate(headings) if cell and not name_in(cell, (*_REMARKS, *_ROLES))]
+    named = [column for column, cell in enumerate(headings) if cell not in ("", SKIPPED)]
+    hosts = [column for column in named if not name_in(headings[column], (*_REMARKS, *_ROLES))]
     is_complete = "time" in clock and hosts and not index.keys() & {"node", "state"}
     return clock | {str(column): column for column in hosts} if is_complete else {}
 
@@ -112,7 +126,7 @@ KIND = Kind(
     roles=_ROLES,
     select=_select,
     missing="for a host and its times",
-    hint=_COLUMNS_HINT,
+    hint=f"{_COLUMNS_HINT}; {_FLAG_HINT}",
     infer=_infer_headings,
     optional=("end", "duration", "down", "up", "cause"),
 )
@@ -146,7 +160,7 @@ def _read(source: Source, host_of: HostOf | None) -> Availability:
     else:
         times = read_moments(table, "time", table.columns["node"].cells)
         seconds = table.columns["time"].require(times.seconds)
-        uptime = read_changes(table, seconds, rows)
+        uptime = read_changes(table, seconds, rows, are_snapshots="node" not in table.roles)
     lines = {host: table.lines[own[0]] for host, own in rows.items()}
     warnings = [*table.source.warnings, *lint.check_names(list(uptime), path.name)]
     first, last = float(seconds.min()), float(seconds.max())
@@ -155,19 +169,51 @@ def _read(source: Source, host_of: HostOf | None) -> Availability:
 
 def _read_table(source: Source, host_of: HostOf | None) -> Table:
     try:
-        return read_accounted(source.path, source, KIND, host_of)
+        table = read_accounted(source.path, source, KIND, host_of)
+    except NoColumns as error:
+        return _read_column_per_host(source, error)
+    _refuse_flags_as_moments(table)
+    if source.options.columns and "state" in table.columns:
+        name = source.options.columns.split(",")[table.roles.index("state")].strip()
+        if name_in(name, DOWN_HEADINGS):  # the key tells what a flag means, whatever the file calls it
+            table.columns["state"] = replace(table.columns["state"], heading=name)
+    return table
+
+
+def _refuse_flags_as_moments(table: Table) -> None:
+    """Refuse 1 and 0 as the times at which hosts go down, if an unused column has times."""
+    down = table.columns.get("down")
+    clocks = [at for at, heading in table.unused.items() if name_in(heading, TIME_HEADINGS.split())]
+    if down and clocks and "up" not in table.columns and upright(down) is not down:
+        as_flags = table.columns_key({clocks[0]: "time", "down": "state"})
+        found = f"found the column {quote(down.heading)}, which could have flags or times"
+        table.source.doubt(table.error(f"{found}; use {as_flags} for flags, or {table.columns_key()} for times"))
+
+
+def _read_column_per_host(source: Source, refusal: NoColumns) -> Table:
+    """Read a table that has a column of states for each host. For any other, raise the `refusal` of its headings."""
+    try:
+        table = read_table(source.path, source, _COLUMN_PER_HOST)
     except NoColumns:
-        with suppress(NoColumns):
-            if table := _stacked(read_table(source.path, source, _COLUMN_PER_HOST)):
-                return table
-        raise
+        raise refusal from None
+    candidates = {int(role): column for role, column in table.columns.items() if role.isdecimal()}
+    others = {at: column for at, column in candidates.items() if not set(map(word, set(column.given))) <= IS_UP.keys()}
+    if not table.header or len(others) == len(candidates):
+        raise refusal
+    for position, column in others.items():
+        if not words_in(column.heading) & MEASURES:  # it may be a host with a misspelled state
+            cell = next(cell for cell in column.given if word(cell) not in IS_UP)
+            aside = table.columns_key(dict.fromkeys(others, SKIPPED))
+            remedy = f"correct {quote(cell)} under {quote(column.heading)}, or use {aside} to set it aside"
+            raise table.error(f"{refusal.problem}; if each host has a column of states, {remedy}")
+        table.unused[position] = table.columns.pop(str(position)).heading
+    note_unused(table)
+    return _stacked(table)
 
 
-def _stacked(table: Table) -> Table | None:
-    """Return a table that has a column of states for each host with a row for each cell, or None for any other."""
+def _stacked(table: Table) -> Table:
+    """Return a table that has a column of states for each host with a row for each cell."""
     hosts = [column for role, column in table.columns.items() if role.isdecimal()]
-    if not table.header or not all(word(cell) in IS_UP for host in hosts for cell in set(host.given)):
-        return None
     cells = [(host.heading, row, cell) for host in hosts for row, cell in enumerate(host.cells) if cell not in MISSING]
     lines = table.lines[:0]
     lines.extend(table.lines[row] for _, row, _ in cells)

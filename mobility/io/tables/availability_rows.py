@@ -13,7 +13,7 @@ from roamcast.mobility.io.tables.dates import CLOCK
 from roamcast.mobility.io.tables.headings import name_in
 from roamcast.mobility.io.tables.periods import Span
 from roamcast.mobility.io.tables.sessions import Change, Period, Stated
-from roamcast.mobility.io.tables.states import ENDINGS, IS_UP, Ending, word
+from roamcast.mobility.io.tables.states import IS_UP, Ending, ending_in, upright, word
 from roamcast.mobility.io.tables.table import SKIPPED, Table
 from roamcast.mobility.io.tables.times import DAY, PERIOD_ROLES, Times, read_ends, read_moments
 from roamcast.mobility.io.textfile import TraceError
@@ -28,24 +28,37 @@ _STATES_HINT = 'use up or down, or boot for a restart; if all rows are outages, 
 type Rows = dict[str, list[int]]  # by host
 
 
-def read_changes(table: Table, seconds: np.ndarray, rows: Rows) -> dict[str, list[Period]]:
-    """Return the sessions of each host from its changes of state, or from polls, which repeat a state."""
+def read_changes(table: Table, seconds: np.ndarray, rows: Rows, are_snapshots: bool) -> dict[str, list[Period]]:
+    """Return the sessions of each host from its changes of state, or from polls, which repeat a state.
+
+    `are_snapshots` says that the table has a column for each host, so that its first row is no change.
+    """
     all_changes = list(map(Change, seconds.tolist(), _state_words(table), _endings(table)))
     changes = {host: sorted((all_changes[row] for row in own), key=lambda row: row[:2]) for host, own in rows.items()}
     instants = {host: sorted({change.time for change in own}) for host, own in changes.items()}
     step = _poll_step(changes.values())
+    is_up = np.array([IS_UP[change.state] for change in all_changes])
+    lists_outages = not is_up.all() if are_snapshots else _polls_outages(changes.values())
     interval = None
-    if step and all(IS_UP[change.state] for change in all_changes):  # as heartbeats, they tell of outages by silence
+    if step and is_up.any() and not lists_outages:  # as heartbeats, they tell of outages by silence
         interval = periods.poll_interval(instants.values(), _MIN_HEARTBEATS)
     uptime = {}
     for host, times in instants.items():
         if interval:
-            missed = list(periods.before_silences(times, interval, seconds.max()))
+            departures = {change.time for change in changes[host] if not IS_UP[change.state]}
+            silences = periods.before_silences(times, interval, seconds[is_up].max())
+            missed = [index for index in silences if times[index] not in departures]
             table.source.count(f"hosts down after {interval:g} s without a row", len(missed))
             changes[host] += [Change(times[index] + interval, "down", None) for index in missed]
-        is_in_first_poll = times[0] - seconds.min() < step
+        is_in_first_poll = times[0] - seconds.min() < step or (are_snapshots and times[0] == seconds.min())
         uptime[host] = sessions.from_changes(table.source, changes[host], was_up=is_in_first_poll)
     return uptime
+
+
+def _polls_outages(hosts: Iterable[Sequence[Change]]) -> bool:
+    """Return whether a host gets further rows while it is down, so that a missing row tells nothing."""
+    pairs = (pair for own in hosts for pair in pairwise(own))
+    return any(a.time < b.time and not IS_UP[a.state] and not IS_UP[b.state] for a, b in pairs)
 
 
 def _poll_step(hosts: Iterable[Sequence[Change]]) -> float:
@@ -182,14 +195,15 @@ def _endings(table: Table) -> list[Ending | None]:
     """Return how the host of each row went down, if its cause or its state says so."""
     endings: list[Ending | None] = [None] * len(table.lines)
     for column in filter(None, map(table.columns.get, ("state", "cause"))):
-        endings = [ENDINGS.get(word(cell), ending) for cell, ending in zip(column.cells, endings)]
+        stated = {cell: ending_in(cell) for cell in set(column.cells)}
+        endings = [stated[cell] or ending for cell, ending in zip(column.cells, endings)]
     return endings
 
 
 def _state_words(table: Table, known: Sequence[str] = ()) -> list[str]:
     """Return the state of each row, which is one of `IS_UP` or of `known`. Raises TraceError."""
     words = []
-    for line, state in zip(table.lines, table.columns["state"].cells):
+    for line, state in zip(table.lines, upright(table.columns["state"]).cells):
         words.append(word(state))
         if words[-1] not in IS_UP and words[-1] not in known:
             raise TraceError(table.path, line, f"found the state {quote(state)}; {_STATES_HINT}")

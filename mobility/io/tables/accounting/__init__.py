@@ -9,11 +9,12 @@ from pathlib import Path
 
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.tables import states
-from roamcast.mobility.io.tables.accounting import clocks, ends, hosts, status
+from roamcast.mobility.io.tables.accounting import clocks, directions, ends, hosts, status, units
 from roamcast.mobility.io.tables.headings import name_in, words_in
 from roamcast.mobility.io.tables.table import Kind, Table, listed, read_table
 
 _NAMES = {*hosts.HEADINGS, *hosts.RUNS, *clocks.HEADINGS, *clocks.DAYS, *clocks.PARTS, *status.HEADINGS}
+_NAMES |= {*status.DOWN_FLAGS, *units.HEADINGS}
 _WORDS = clocks.WORDS | ends.EDGES | ends.LENGTHS
 _MAX_UNUSED = 4  # headings that the summary lists
 
@@ -35,6 +36,8 @@ def read_accounted(path: Path, source: Source, kind: Kind, host_of: hosts.HostOf
             if not table.roles[position]:  # unlike a log's attribute
                 hosts.settle_runs(table, position)
                 clocks.settle_parts(table, position)
+                directions.settle(table, position)
+                units.settle(table, position)
                 if has_periods:
                     ends.settle_modifiers(table, position)
                 ends.settle(table, position, has_periods)
@@ -42,9 +45,14 @@ def read_accounted(path: Path, source: Source, kind: Kind, host_of: hosts.HostOf
             if position in table.spare:
                 clocks.settle(table, position)
     table.spare.clear()  # frees their memory
-    if table.unused:
-        source.assume(f"unused columns {listed([table.unused[at] for at in sorted(table.unused)], _MAX_UNUSED)}")
+    note_unused(table)
     return table
+
+
+def note_unused(table: Table) -> None:
+    """List a table's unused columns in the summary."""
+    if table.unused:
+        table.source.assume(f"unused columns {listed([table.unused[at] for at in sorted(table.unused)], _MAX_UNUSED)}")
 
 
 def _could_matter(heading: str, cells: Sequence[str]) -> bool:

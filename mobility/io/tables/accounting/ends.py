@@ -8,14 +8,15 @@ from roamcast.mobility.io.options import SECONDS, Options
 from roamcast.mobility.io.tables.accounting import clocks, hosts
 from roamcast.mobility.io.tables.accounting.evidence import BOOKKEEPING, MEASURES, doubt, first_times, moments, varies
 from roamcast.mobility.io.tables.column import MISSING, Column, is_numeric
-from roamcast.mobility.io.tables.headings import name_in, unit_in, words_in
-from roamcast.mobility.io.tables.states import IS_UP, word
+from roamcast.mobility.io.tables.headings import name_in, words_in
+from roamcast.mobility.io.tables.states import IS_UP, upright, word
 from roamcast.mobility.io.tables.table import Table
 from roamcast.mobility.io.tables.times import PERIOD_ROLES
 
 # Words within a heading.
-EDGES = set(
-    "start begin since from to t end ends stop finish until till down up back arrival leave departure expires "
+_STAYS = {"join", "joins", "joined", "leave", "leaves"}
+EDGES = _STAYS | set(
+    "start begin since from to t end ends stop finish until till down up back arrival departure expires "
     "recovered restored repaired".split()
 )
 LENGTHS = set(
@@ -33,6 +34,8 @@ def settle(table: Table, position: int, has_periods: bool) -> None:
     words = words_in(column.heading)
     has_other_meaning = words & MEASURES or name_in(column.heading, (*hosts.HEADINGS, *clocks.DAYS, *clocks.HEADINGS))
     could_end = has_periods or (words and words <= EDGES | LENGTHS)
+    if not has_periods and words and words <= _STAYS and _has_times(table, column):
+        doubt(table, position, "say when a host is up", advice="move such columns to a table for churn.trace")
     if starts is None:
         is_named = words and (words <= EDGES | LENGTHS | {"when"} or name_in(column.heading, clocks.HEADINGS))
         if (is_named or (has_periods and clocks.is_moment(column.first))) and _has_times(table, column):
@@ -55,14 +58,12 @@ def settle(table: Table, position: int, has_periods: bool) -> None:
 
 
 def settle_modifiers(table: Table, position: int) -> None:
-    """Refuse a spare column that could repeat, shift or mirror its rows, or scale their times. Raises TraceError."""
+    """Refuse a spare column that could repeat, shift or mirror its rows. Raises TraceError."""
     column = table.spare[position]
     words = words_in(column.heading)
     is_in_force = "reverse" in words or any(IS_UP.get(word(cell), True) for cell in column.given)
     if words & _REPEATS and column.shapes and is_in_force:
         doubt(table, position, "repeat, shift or mirror a row", advice="write out each row that it stands for")
-    if name_in(column.heading, ("unit", "units")) and any(unit_in(f"({cell})") in SECONDS for cell in column.given):
-        doubt(table, position, "give the unit of the times", advice="write it in their heading, as in duration_min")
 
 
 def _has_times(table: Table, column: Column) -> bool:
@@ -79,7 +80,7 @@ def _lacks_ends(table: Table, starts: Column, column: Column) -> bool:
     if name_in(starts.heading, _STARTS) or column.unit in SECONDS:
         return True
     if table.columns.keys() >= {"node", "state"}:  # a host never returns, or no row says that any leaves
-        are_up = [IS_UP.get(word(cell)) for cell in table.columns["state"].cells]
+        are_up = [IS_UP.get(word(cell)) for cell in upright(table.columns["state"]).cells]
         names = table.columns["node"].cells
         return all(are_up) or set(compress(names, are_up)) != set(names)
     own, other = (moments(table, each, table.source.options) for each in (starts, column))

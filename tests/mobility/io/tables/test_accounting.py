@@ -32,6 +32,7 @@ def lines(rows):
         ("GPS clock", ("10:00:00", "10:00:10", "10:00:21")),
         ("duration", (0, 10, 20)),
         ("run", (1, 1, 1)),
+        ("unit", ("m", "m", "m")),
     ],
 )
 def test_a_column_that_cannot_matter_needs_no_key(tmp_path, heading, cells):
@@ -61,6 +62,18 @@ def test_a_column_that_cannot_matter_needs_no_key(tmp_path, heading, cells):
             "duration",
             ["time,sender,receiver,ratio,duration", "time,sender,receiver,ratio,-"],
         ),
+        ("src,dst,pdr,pdr_back a,b,.9,.2", "pdr_back", ["sender,receiver,ratio,-"]),
+        ("src,dst,pdr,pdr_ba a,b,.9,.2", "pdr_ba", ["sender,receiver,ratio,-"]),
+        ("t,src,dst,lq,nlq 0,a,b,.9,.2", "nlq", ["time,sender,receiver,ratio,-"]),
+        ("src,dst,pdr,direction a,b,.9,both", "direction", ["sender,receiver,ratio,-"]),
+        (
+            "t,src,dst,pdr,connected 0,a,b,.9,yes 30,a,b,.9,no",
+            "connected",
+            ["time,sender,receiver,ratio,state", "time,sender,receiver,ratio,-"],
+        ),
+        ("t,x,y,connected 0,0,0,yes 9,1,1,no", "connected", ["time,x,y,state", "time,x,y,-"]),
+        ("node,x,y,joins,leaves a,0,0,0,100 b,50,0,30,60", "joins", ["node,x,y,-,-"]),
+        ("node,x,y,unit a,0,0,km b,1.5,2,km", "unit", ["node,x,y,-"]),
         ("node,t,x,y,seed a,0,0,0,1 a,0,5,5,2", "seed", ["node,time,x,y,-"]),
         (
             "src,dst,start,bis,pdr a,b,0,40,1",
@@ -98,7 +111,7 @@ def test_hosts_that_stand_under_an_unknown_heading_are_not_merged(tmp_path):
     assert '"wer" seems to tell several apart' in refusal(tmp_path, lines("t,x,y,wer 0,0,0,ann 0,50,0,ben"))
 
 
-@pytest.mark.parametrize(("heading", "up", "down"), [("Status", "online", "offline"), ("alive", 1, 0)])
+@pytest.mark.parametrize(("heading", "up", "down"), [("Status", "online", "offline"), ("alive", 1, 0), ("down", 0, 1)])
 def test_a_host_is_absent_while_its_rows_say_that_it_is_down(tmp_path, heading, up, down):
     movement = read(tmp_path, lines(f"t,x,y,{heading} 0,0,0,{up} 10,9,0,{down} 20,9,0,{up} 30,19,0,{up}"))
     assert x_at(movement, 0, 15, 25) == [0, None, 14]
@@ -158,6 +171,7 @@ def test_the_hosts_of_churn_are_those_that_the_scenario_knows(tmp_path, rows):
         ("ID,Who,down,up 0,carl,40,70 1,ann,80,90", "Who"),
         ("node,name,down,up 1,ann,40,70 2,ben,80,90", "name"),
         ("time,node,state,Dauer 40,ben,down,30", "Dauer"),
+        ("node,down,up,status ben,10,20,done carl,30,40,cancelled", "status"),
         ("40,ben,down,30", "no. 4"),
         ("node,down,up,every ben,40,45,20", "every"),
         ("node,down,duration,unit ben,40,1,min ann,20,5,s", "unit"),
@@ -171,3 +185,14 @@ def test_the_hosts_of_churn_are_those_that_the_scenario_knows(tmp_path, rows):
 def test_churn_with_a_column_of_two_meanings_is_refused(tmp_path, rows, heading):
     with pytest.raises(TraceError, match=f'found the column "{heading}", which could .* to set it aside'):
         churn(tmp_path, rows)
+
+
+def test_the_key_for_a_length_settles_a_column_of_units(tmp_path):
+    text = lines("node,x,y,unit a,0,0,km b,1.5,2,km")
+    assert 'length_unit = "km"' in refusal(tmp_path, text)
+    assert read(tmp_path, text, length_unit="km").positions(0)[1, 0] == 1500
+
+
+def test_the_quality_of_the_way_back_cannot_matter_if_that_has_its_own_row(tmp_path):
+    movement = read(tmp_path, lines("src,dst,lq,nlq a,b,.9,.2 b,a,.2,.9"))
+    assert movement.link_table.rows["ratio"].tolist() == [0.9, 0.2]

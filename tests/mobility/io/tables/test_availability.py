@@ -256,3 +256,63 @@ def test_outages_without_a_length_are_no_sessions(read):
 
 def test_one_duration_that_equals_the_time_since_the_previous_row_still_counts_forward(read):
     assert read("time,node,state,duration\n0,ann,up,120\n5,ann,down,5") == {"ann": [(0, 5), (10, 120)]}
+
+
+def beats(host, times, state="up"):
+    return [f"{time},{host},{state}" for time in times]
+
+
+def test_a_farewell_leaves_the_silences_of_heartbeats_outages(read):
+    rows = ["time,node,state", *beats("ann", range(0, 100, 10)), *beats("ben", [0, 10, 20, 60, 70, 80, 90])]
+    rows += [*beats("cat", range(0, 100, 10)), "99,cat,down"]
+    assert read("\n".join(rows)) == {"ann": [(-inf, inf)], "ben": [(-inf, 30), (60, inf)], "cat": [(-inf, 99)]}
+
+
+def test_a_missing_row_is_no_outage_among_polls_that_list_outages(read):
+    rows = ["time,node,state", *beats("ann", [0, 10, 20, 60, 70, 80]), *beats("ben", range(0, 70, 10))]
+    assert read("\n".join(rows + beats("ben", [70, 80], "down"))) == {"ann": [(-inf, inf)], "ben": [(-inf, 70)]}
+
+
+def test_the_first_snapshot_starts_no_host(read):
+    sessions = read("time,ann,ben\n10,up,down\n30,up,up\n60,down,up")
+    assert sessions == {"ann": [(-inf, 60)], "ben": [(-inf, 10), (30, inf)]}
+
+
+def test_a_pause_between_snapshots_is_no_outage(read):
+    sessions = read("time,ann,ben\n0,up,up\n10,up,up\n20,up,up\n30,up,up\n90,up,down")
+    assert sessions == {"ann": [(-inf, inf)], "ben": [(-inf, 90)]}
+
+
+@pytest.mark.parametrize(
+    "heading, columns",
+    [("down", None), ("Offline", None), ("is_down", None), ("down", "time,node,state"), ("kaputt", "time,node,down")],
+)
+@pytest.mark.parametrize("yes, no", [(1, 0), ("yes", "no")])
+def test_a_flag_may_say_that_a_host_is_down(read, heading, columns, yes, no):
+    assert read(f"time,node,{heading}\n10,ben,{yes}\n20,ben,{no}", columns=columns) == {"ben": [(-inf, 10), (20, inf)]}
+
+
+def test_a_further_column_beside_those_of_hosts_is_a_measurement_or_gets_a_key(read):
+    text = "time,ann,ben,{}\n0,up,up,90\n30,up,down,80\n60,up,up,1"
+    sessions = {"ann": [(-inf, inf)], "ben": [(-inf, 30), (60, inf)]}
+    assert read(text.format("battery")) == sessions
+    with pytest.raises(TraceError, match='correct "90" under "cat", or use columns = "time,ann,ben,-"'):
+        read(text.format("cat"))
+    assert read(text.format("cat"), columns="time,ann,ben,-") == sessions
+
+
+@pytest.mark.parametrize(
+    "reason, ending",
+    [("clean shutdown", "stop"), ("Planned stop", "stop"), ("kernel crash", "crash"), ("unclean shutdown", None)],
+)
+def test_a_reason_may_have_several_words(tmp_path, reason, ending):
+    (tmp_path / "log").write_text(f"node,down,up,reason\nben,10,20,{reason}\nben,30,40,rain")
+    sessions = availability.read(tmp_path / "log", Options()).sessions["ben"]
+    assert [session.ending for session in sessions] == [ending, None, None]
+
+
+def test_flags_beside_durations_are_not_taken_for_times(read):
+    text = "time,node,down,duration\n10,ben,1,5\n40,ben,1,5"
+    with pytest.raises(TraceError, match='columns = "time,node,state,duration" for flags'):
+        read(text)
+    assert read(text, columns="time,node,state,duration") == {"ben": [(-inf, 10), (15, 40), (45, inf)]}

@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import re
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -294,3 +295,21 @@ def test_codes_stay_text_unless_a_filter_compares_them_with_numbers(tmp_path, na
 def test_a_row_number_is_an_attribute_and_a_day_dates_the_times(tmp_path):
     rows = logged(tmp_path, "ID,Name,Day,time\n0,b,2026-05-03,23:59:55\n1,a,2026-05-04,00:00:02").logged_publications()
     assert [row[:3] for row in rows] == [(0, 1, {"ID": 0}), (7, 0, {"ID": 1})]
+
+
+@pytest.mark.parametrize("header, cell", [("time,source,sensor,value", "1"), ("time,sender,device,value", "b")])
+def test_a_second_column_of_publishers_is_refused_with_a_key_for_each(tmp_path, header, cell):
+    text = f"{header}\n1,a,{cell},31\n5,a,{cell},35\n"
+    with pytest.raises(ScenarioError, match="could name the hosts") as refusal:
+        logged(tmp_path, text)
+    readings = []
+    for key in re.findall(r'columns = "[^"]*"', str(refusal.value)):
+        rows = logged(tmp_path, text, f"log_options.{key}").logged_publications()
+        readings.append([(row.host, list(row.event)) for row in rows])
+    _, origin, part, _ = header.split(",")
+    assert readings == [[(0, [part, "value"])] * 2, [(1, [origin, "value"])] * 2]
+
+
+@pytest.mark.parametrize("text", ["time,host,source\n1,1,a\n5,1,a", "time,device,peer\n1,b,a\n5,b,a"])
+def test_an_attribute_may_name_a_host(tmp_path, text):
+    assert [row.host for row in logged(tmp_path, text).logged_publications()] == [1, 1]
