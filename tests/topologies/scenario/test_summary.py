@@ -38,7 +38,7 @@ def test_the_summary_has_a_line_on_each_input_and_on_each_outage(tmp_path):
     flows, log, churn, fault = derived_values(chain(files | outage | {"workload.flows.pairs": [[0, 1]]}))
     assert flows.startswith("workload.flows: the first 5 events")
     assert log == 'workload.log: 2 events from 12 to 30 s; attributes "a" (number)'
-    assert churn.startswith("churn.trace: 1 sessions of 1 of the 3 hosts")
+    assert churn.startswith("churn.trace: 1 session of 1 of the 3 hosts")
     assert fault == "faults[0]: 2 of 3 hosts stop at 9 s (hosts 1, 2)"
 
 
