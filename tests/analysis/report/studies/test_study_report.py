@@ -58,7 +58,8 @@ def cells(page, heading):
     return [re.findall(r'<td>([^<]*)<b class="mark">(.?)</b>', row) for row in table.split("<tr>")[2:]]
 
 
-def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path):
+def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "200")  # in a narrower table, intervals get their own lines
     # By itself, the gain has p = 0.01. It does not survive the correction for the other metrics.
     base = [{"ratio": 0.8} | dict.fromkeys(MAIN_METRICS[1:], 0.5)] * 3
     gains = {0.08: 0.6, 0.1: 0.4, 0.115: 0.52}
