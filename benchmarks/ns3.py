@@ -1,17 +1,22 @@
 """Builds and runs ns3.cc, which sends a scenario's packets in ns-3. Needs g++ and Debian's package libns3-dev."""
 
+import json
+import os
 import resource
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from benchmarks import kept
 from roamcast import mobility, topologies
 
 SOURCE = Path(__file__).with_suffix(".cc")
-LIBRARIES = ("core", "network", "internet", "mobility", "wifi", "aodv", "olsr")
+PROTOCOLS = ("aodv", "olsr", "dsdv", "dsr")
+LIBRARIES = ("core", "network", "internet", "mobility", "propagation", "wifi", *PROTOCOLS)
 
 
 class Packet(NamedTuple):
@@ -21,9 +26,18 @@ class Packet(NamedTuple):
 
 
 class Result(NamedTuple):
-    delivered: float  # % of the packets
-    olsr_messages: int  # transmissions of HELLO and TC messages
+    fates: dict[str, int]  # the packets by their last fate: "delivered", or the reason for their loss
+    routing_messages: int  # transmissions, by all hosts
     cpu: float  # s
+
+    @property
+    def delivered(self) -> float:
+        """The percentage of the packets that arrived by the deadline."""
+        return self.share("delivered")
+
+    def share(self, fate: str) -> float:
+        """Return the percentage of the packets with this fate."""
+        return 100 * self.fates.get(fate, 0) / sum(self.fates.values())
 
 
 def window_of(scenario: topologies.Scenario) -> tuple[float, float]:
@@ -31,22 +45,34 @@ def window_of(scenario: topologies.Scenario) -> tuple[float, float]:
     return scenario.run.warm_up, scenario.run.duration - scenario.run.deadline
 
 
-def build(folder: Path) -> Path:
-    """Compile the program into a folder, in which it will also run. Exits if ns-3 is missing."""
-    if not shutil.which("g++") or not Path("/usr/include/ns3").is_dir():
-        sys.exit("found no g++ or no ns-3; install Debian's packages g++ and libns3-dev")
-    program = folder / "ns3"
-    libraries = [f"-lns3-{name}" for name in LIBRARIES]
-    subprocess.run(["g++", "-O2", "-std=c++17", SOURCE, "-o", program, *libraries], check=True)
+def build(source: Path) -> Path:
+    """Return the program of a C++ file, which is compiled once. Exits if ns-3 is missing."""
+    program = kept.path_for(source.read_text())
+    if not program.exists():
+        if not shutil.which("g++") or not Path("/usr/include/ns3").is_dir():
+            sys.exit("found no g++ or no ns-3; install Debian's packages g++ and libns3-dev")
+        libraries = [f"-lns3-{name}" for name in LIBRARIES]
+        unfinished = program.with_suffix(f".{os.getpid()}")
+        subprocess.run(["g++", "-O2", "-std=c++17", source, "-o", unfinished, *libraries], check=True)
+        unfinished.replace(program)
     return program
 
 
-def run(program: Path, protocol: str, scenario: topologies.Scenario, packets: Sequence[Packet], payload: int) -> Result:
-    """Route packets of `payload` bytes by "aodv" or "olsr", with the scenario's movement, range, window and seed."""
-    folder = program.parent
-    mobility.write(scenario.movement(), folder / "movement.tcl", "ns2")
-    lines = [f"{time} {source} {destination}\n" for time, source, destination in packets]
-    (folder / "packets.txt").write_text("".join(lines))
+def run(
+    protocol: str,
+    scenario: topologies.Scenario,
+    packets: Sequence[Packet],
+    payload: int,
+    attributes: Mapping[str, object] = {},
+    sample: int = 0,
+) -> Result:
+    """Route packets of `payload` bytes by one of PROTOCOLS, with the scenario's movement, range, window and seed.
+
+    `attributes` change ns-3's defaults, by names such as "ns3::aodv::RoutingProtocol::EnableHello".
+    The result is kept. Another number as `sample` repeats the run, for another measurement of its CPU time.
+    """
+    if protocol not in PROTOCOLS:
+        raise ValueError(f"ns-3 has no protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     start, end = window_of(scenario)
     options = {
         "protocol": protocol,
@@ -57,12 +83,22 @@ def run(program: Path, protocol: str, scenario: topologies.Scenario, packets: Se
         "end": end,
         "deadline": scenario.run.deadline,
         "RngRun": scenario.run.seed,
+        **attributes,
     }
-    arguments = [f"--{name}={value}" for name, value in options.items()]
+    command = [str(build(SOURCE)), *(f"--{name}={value}" for name, value in options.items())]
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        mobility.write(scenario.movement(), folder / "movement.tcl", "ns2")
+        lines = [f"{time} {source} {destination}\n" for time, source, destination in packets]
+        (folder / "packets.txt").write_text("".join(lines))
+        movement = (folder / "movement.tcl").read_text()
+        return Result(**kept.result(lambda: _execute(command, folder), command, movement, lines, sample))
+
+
+def _execute(command: list[str], folder: Path) -> dict[str, Any]:
     before = _children_time()
-    output = subprocess.check_output([program, *arguments], cwd=folder, text=True)
-    sent, delivered, hellos, topology_controls = map(int, output.split())
-    return Result(100 * delivered / sent, hellos + topology_controls, _children_time() - before)
+    output = subprocess.check_output(command, cwd=folder, text=True)
+    return json.loads(output) | {"cpu": _children_time() - before}
 
 
 def _children_time() -> float:

@@ -1,6 +1,6 @@
 """The CPU time of `roamcast run --measure` beside ns-3's AODV, on the same movement and packets.
 
-    python -m benchmarks.performance.beside_ns3 SEED... [--rounds N] [--strategies NAME...] [--keep FILE] [--write]
+    python -m benchmarks.performance.beside_ns3 SEED... [--rounds N] [--strategies NAME...] [--write]
 
 It compiles the checkout if necessary, and needs g++ and Debian's package libns3-dev.
 """
@@ -10,7 +10,6 @@ import json
 import sys
 import tempfile
 from collections.abc import Sequence
-from functools import cache
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -68,22 +67,15 @@ def run_ours(build: builds.Build, scenario: Path, strategy: str) -> Sample:
     return Sample(usage.cpu, 100 * json.loads(usage.output)["numbers"]["ratio"])
 
 
-@cache
-def _program(folder: Path) -> Path:
-    return ns3.build(folder)
-
-
-def compare(
-    build: builds.Build, folder: Path, seed: int, strategies: Sequence[str], rounds: int, theirs: list[Sample]
-) -> list[Sample]:
-    """Return the medians of ns-3 and of each strategy on one trace. Adds the missing samples to `theirs`."""
+def compare(build: builds.Build, folder: Path, seed: int, strategies: Sequence[str], rounds: int) -> list[Sample]:
+    """Return the medians of ns-3 and of each strategy on one trace."""
     scenario = folder / "flows.toml"
     packets = write_scenario(scenario, seed)
     ours: dict[str, list[Sample]] = {strategy: [] for strategy in strategies}
-    for _ in range(rounds):  # in turn, so that a drift in the machine's speed affects all alike
-        if len(theirs) < rounds:
-            result = ns3.run(_program(folder), "aodv", topologies.load(scenario), packets, PAYLOAD)
-            theirs.append(Sample(result.cpu, result.delivered))
+    theirs = []
+    for number in range(rounds):  # in turn, so that a drift in the machine's speed affects all alike
+        result = ns3.run("aodv", topologies.load(scenario), packets, PAYLOAD, sample=number)
+        theirs.append(Sample(result.cpu, result.delivered))
         for strategy, samples in ours.items():
             samples.append(run_ours(build, scenario, strategy))
     return [Sample(*np.median(samples, axis=0)) for samples in (theirs, *ours.values())]
@@ -108,21 +100,16 @@ def main() -> None:
     parser.add_argument("seeds", type=int, nargs="+", help="each gives a trace")
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each (default: 3)")
     parser.add_argument("--strategies", nargs="+", default=[DEFAULT, "aodv"], metavar="NAME")
-    parser.add_argument("--keep", type=Path, metavar="FILE", help="store ns-3's results in this file, and reuse them")
     parser.add_argument("--no-compile", action="store_true", help="measure the plain build")
     parser.add_argument("--write", action="store_true", help="replace the table of the performance page")
     args = parser.parse_args()
     build = builds.plain() if args.no_compile else builds.compiled()
-    kept = json.loads(args.keep.read_text()) if args.keep and args.keep.exists() else {}
     stamp = measured.stamp()
     results = {}
     with tempfile.TemporaryDirectory() as folder:
         for seed in args.seeds:
-            theirs = kept.setdefault(str(seed), [])
-            results[seed] = compare(build, Path(folder), seed, args.strategies, args.rounds, theirs)
+            results[seed] = compare(build, Path(folder), seed, args.strategies, args.rounds)
             print(f"seed {seed} is done", file=sys.stderr)
-            if args.keep:
-                args.keep.write_text(json.dumps(kept))
     text = measured.with_provenance(page_text(results, args.strategies, args.rounds, build.name), stamp)
     print(text, end="")
     if args.write:

@@ -1,8 +1,10 @@
-"""Our AODV beside ns-2's, on the same movement and traffic files. This needs `ns`, from Debian's package ns2.
+"""One of our routing protocols beside ns-2's, on the same movement and traffic files. Needs Debian's package ns2.
 
-    python -m benchmarks.protocols.bench_ns2 [CASE] [--seeds N ...] [--set KEY=VALUE ...] [--tcl COMMAND ...] [--write]
+    python -m benchmarks.protocols.bench_ns2 [CASE] [--protocol NAME] [--seeds N ...] [--set KEY=VALUE ...]
+        [--tcl COMMAND ...] [--write]
 
---set changes our side, and --tcl that of ns-2. --write puts the table of all cases into docs/results/validation.md.
+--set changes the scenario, and --tcl the side of ns-2. ns-2's results are kept, so a second call runs only our side.
+--write puts the table of AODV's cases into docs/results/validation.md.
 """
 
 import argparse
@@ -15,7 +17,7 @@ from pathlib import Path
 from statistics import mean
 from typing import Any, NamedTuple
 
-from benchmarks import measured
+from benchmarks import kept, measured
 from roamcast import mobility, topologies
 from roamcast.cli.arguments import assignments
 from roamcast.experiments.studies.backends import measure_scenario
@@ -23,7 +25,8 @@ from roamcast.experiments.studies.backends import measure_scenario
 PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/protocols/bench_ns2.py --write"
 HEADING = ["case", "simulator", "delivered, %", "routing load", "mean delay, ms"]
-SCRIPT = Path(__file__).with_name("aodv.tcl")
+SCRIPT = Path(__file__).with_name("routing.tcl")
+ROUTING_PACKETS = {"aodv": "AODV", "dsdv": "message", "dsr": "DSR"}  # their type in a trace, by protocol
 TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
 SEEDS = (1, 2, 3, 4, 5)
 # The flows start within this many seconds.
@@ -104,22 +107,33 @@ def write_inputs(folder: Path, case: Case, scenario: topologies.Scenario) -> Non
     (folder / "traffic.tcl").write_text("".join(flows))
 
 
-def run_ns2(folder: Path, scenario: topologies.Scenario, tcl: Sequence[str]) -> Result:
+def run_ns2(folder: Path, scenario: topologies.Scenario, protocol: str, tcl: Sequence[str]) -> Result:
+    """Return ns-2's result for the input files in the folder. It is kept."""
     run = scenario.run
-    arguments = [len(scenario.names), AREA, AREA, run.duration, run.seed, "movement.tcl", "traffic.tcl", "trace", *tcl]
-    subprocess.run(["ns", SCRIPT, *map(str, arguments)], cwd=folder, check=True, capture_output=True)
+    files = ["movement.tcl", "traffic.tcl"]
+    arguments = [protocol.upper(), len(scenario.names), AREA, AREA, run.duration, run.seed, *files, "trace", *tcl]
+
+    def simulate() -> Result:
+        subprocess.run(["ns", SCRIPT, *map(str, arguments)], cwd=folder, check=True, capture_output=True)
+        return read_trace(folder / "trace", ROUTING_PACKETS[protocol], run.deadline)
+
+    texts = [path.read_text() for path in (SCRIPT, *(folder / name for name in files))]
+    return Result(*kept.result(simulate, arguments, texts, run.deadline))
+
+
+def read_trace(path: Path, routing_type: str, deadline: float) -> Result:
     sent_at: dict[str, float] = {}
     delays: dict[str, float] = {}
     routing_packets = 0
-    for line in (folder / "trace").read_text().splitlines():
+    for line in path.read_text().splitlines():
         match line.split():
             case ["s", time, _, "AGT", _, packet, "cbr", *_]:
                 sent_at[packet] = float(time)
             case ["r", time, _, "AGT", _, packet, "cbr", *_]:
                 delays.setdefault(packet, float(time) - sent_at[packet])
-            case ["s" | "f", _, _, "RTR", _, _, "AODV", *_]:
+            case ["s" | "f", _, _, "RTR", _, _, kind, *_] if kind == routing_type:
                 routing_packets += 1
-    in_time = [delay for delay in delays.values() if delay <= run.deadline]
+    in_time = [delay for delay in delays.values() if delay <= deadline]
     return Result(100 * len(in_time) / len(sent_at), routing_packets / len(in_time), 1000 * mean(in_time))
 
 
@@ -128,16 +142,18 @@ def run_ours(scenario: topologies.Scenario) -> Result:
     return Result(100 * numbers["ratio"], numbers["routing_load"], 1000 * numbers["latency_mean"])
 
 
-def compare(case: Case, seed: int, values: Sequence[str] = (), tcl: Sequence[str] = ()) -> tuple[Result, Result]:
+def compare(
+    case: Case, protocol: str, seed: int, values: Sequence[str] = (), tcl: Sequence[str] = ()
+) -> tuple[Result, Result]:
     """Return the results of ns-2, and ours."""
-    overrides = case.overrides | {"run.seed": seed}
+    overrides = case.overrides | {"run.seed": seed, "node.strategy": protocol}
+    overrides |= assignments(list(values), "radio.retries=3")
     scenario = topologies.load(case.scenario, overrides)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         write_inputs(folder, case, scenario)
-        theirs = run_ns2(folder, scenario, [*case.tcl, *tcl])
+        theirs = run_ns2(folder, scenario, protocol, [*case.tcl, *tcl])
         overrides["workload.flows"] = str(folder / "traffic.tcl")
-        overrides |= assignments(list(values), "radio.retries=3")
         return theirs, run_ours(topologies.load(case.scenario, overrides))
 
 
@@ -153,6 +169,7 @@ def main() -> None:
     which = parser.add_mutually_exclusive_group()
     which.add_argument("case", nargs="?", choices=CASES)
     which.add_argument("--write", action="store_true")
+    parser.add_argument("--protocol", choices=ROUTING_PACKETS, default="aodv")
     parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS)
     parser.add_argument("--set", action="append", default=[], dest="values")
     parser.add_argument("--tcl", action="append", default=[])
@@ -162,7 +179,7 @@ def main() -> None:
     stamp = measured.stamp(load=False)
     rows = []
     for name in [args.case] if args.case else CASES:
-        pairs = [compare(CASES[name], seed, args.values, args.tcl) for seed in args.seeds]
+        pairs = [compare(CASES[name], args.protocol, seed, args.values, args.tcl) for seed in args.seeds]
         theirs, ours = zip(*pairs, strict=True)
         rows.append([f"`{name}`", "ns-2", *cells(theirs)])
         rows.append(["", "ours", *cells(ours)])

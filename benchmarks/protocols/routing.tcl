@@ -1,8 +1,9 @@
-# Runs ns-2's AODV on a movement and a traffic file. The radio has ns-2's defaults, unless a COMMAND changes them.
+# Runs ns-2's AODV, DSDV or DSR on a movement and a traffic file. The radio has ns-2's defaults, unless a COMMAND changes
+# them.
 #
-#     ns aodv.tcl HOSTS WIDTH DEPTH SECONDS SEED MOVEMENT TRAFFIC TRACE [COMMAND ...]
+#     ns routing.tcl PROTOCOL HOSTS WIDTH DEPTH SECONDS SEED MOVEMENT TRAFFIC TRACE [COMMAND ...]
 
-set commands [lassign $argv hosts width depth seconds seed movement traffic trace_path]
+set commands [lassign $argv protocol hosts width depth seconds seed movement traffic trace_path]
 foreach command $commands {
     eval $command
 }
@@ -15,11 +16,17 @@ set area [new Topography]
 $area load_flatgrid $width $depth
 create-god $hosts
 
+set queue Queue/DropTail/PriQueue
+if {$protocol eq "DSR"} {
+    # DSR takes packets back out of the queue, and crashes with any other type.
+    set queue CMUPriQueue
+}
+
 $ns_ node-config \
-    -adhocRouting AODV \
+    -adhocRouting $protocol \
     -llType LL \
     -macType Mac/802_11 \
-    -ifqType Queue/DropTail/PriQueue \
+    -ifqType $queue \
     -ifqLen 50 \
     -antType Antenna/OmniAntenna \
     -propType Propagation/TwoRayGround \
