@@ -204,7 +204,7 @@ class Roaming(NamedTuple):
 
     attachments: pd.DataFrame  # roaming.moves
     handoffs: int  # the number of `moves`, or 0 with `handoff = false`
-    control: int  # messages of all brokers and devices
+    control: int  # messages of all brokers and roaming clients
     dropped: int  # events that buffers dropped
     ping_pongs: int  # among the handoffs
 

@@ -549,7 +549,7 @@ METRICS: list[Metric] = [
            of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
            "backfill with its copies, gossip, requests and answers", shown="known"),
 
-    Metric("broadcast_share", "Forwarding", "without the tree", "share", NEITHER,
+    Metric("broadcast_share", "Forwarding", "in mesh routing", "share", NEITHER,
            of(Modes, lambda f: share(f.broadcast, f.uptime)),
            "share of the brokers' time; otherwise they used the tree", shown="known"),
     Metric("suspensions", "Forwarding", "tree departures", "count", NEITHER, of(Modes, lambda f: f.suspensions),

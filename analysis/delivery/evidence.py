@@ -120,7 +120,7 @@ def collect_evidence(
     if attachments is not None:
         links = pd.concat([links, roaming.as_links(attachments)], ignore_index=True)
     log_ends = {}
-    if not run.treeless:  # Without beacons, a host may have nothing to record.
+    if not run.mesh_routing:  # Without beacons, a host may have nothing to record.
         log_ends = dict.fromkeys(run.missing_hosts, -math.inf)
         log_ends |= uptime.truncated_logs(run, records, intervals.uptime, truncated)
     rejections = {}

@@ -18,16 +18,16 @@ def hosts_within_limit(state: NetworkState, event: PublishedEvent) -> set[int] |
     if origin is None:
         return hosts
     radio = state.radio if state.strong_radio is None else state.strong_radio
-    arrivals = radio.earliest_arrivals(origin, at, at, state.devices)
+    arrivals = radio.earliest_arrivals(origin, at, at, state.roaming_clients)
     is_near = (arrivals.time == at) & (arrivals.hops <= event.max_hops)
-    brokers = set(is_near.nonzero()[0].tolist()) - state.devices
-    devices = {device for device in state.devices if _broker_of(state, device, at) in brokers}
-    return hosts | brokers | devices
+    brokers = set(is_near.nonzero()[0].tolist()) - state.roaming_clients
+    roaming_clients = {client for client in state.roaming_clients if _broker_of(state, client, at) in brokers}
+    return hosts | brokers | roaming_clients
 
 
 def _broker_of(state: NetworkState, host: int, at: float) -> int | None:
     """Return the host itself, or for a roaming client the broker to which it was attached at `at` (s), if any."""
-    if state.attachments is None or host not in state.devices:
+    if state.attachments is None or host not in state.roaming_clients:
         return host
     attachments = state.attachments.during(host, at, at)
     return attachments[-1].broker if attachments else None

@@ -1,7 +1,7 @@
 """Infers why an expected delivery did not happen in time. docs/concepts/delivery.md explains the rules.
 
 Causes that no protocol could avoid come first. Otherwise the event is followed along its path in the tree at the time
-of publication, up to the first host that has no record of it. mesh.py covers the strategies without a tree.
+of publication, up to the first host that has no record of it. mesh.py covers mesh routing.
 If the records do not decide, the cause is `unknown`.
 """
 
@@ -157,7 +157,7 @@ class LossClassifier:
         event = self._event
         forest = self._evidence.forest
         path = forest.path(event.source, host, event.published)
-        if path is not None or self._config.treeless or not self._was_broadcast:
+        if path is not None or self._config.mesh_routing or not self._was_broadcast:
             return path
         holders = forest.fragments(host, host, event.published) & self._trace.seen.keys()
         paths = (forest.path(holder, host, event.published) for holder in sorted(holders))
@@ -165,7 +165,7 @@ class LossClassifier:
 
     def _by_broadcast(self, host: int, path: list[Hop] | None) -> bool:
         """Return whether broadcasts, and not the tree, had to bring the event over the missing hop."""
-        if self._config.treeless or self._is_limited_flood:
+        if self._config.mesh_routing or self._is_limited_flood:
             return True
         if path is None:
             hosts = self._evidence.forest.fragments(host, host, self._event.published)
@@ -178,7 +178,7 @@ class LossClassifier:
 
     @cached_property
     def _was_broadcast(self) -> bool:
-        return self._config.treeless or any(map(self._broadcasts, self._trace.seen))
+        return self._config.mesh_routing or any(map(self._broadcasts, self._trace.seen))
 
     # Rules for all protocols
 
@@ -199,7 +199,7 @@ class LossClassifier:
 
     def _at_endpoints(self, client: Client, bound: float | None, source_down: bool) -> Cause | None:
         if self._config.radio_known and bound is None:
-            if self._state.devices and self._arrivals_with_all_relays[client[0]] < math.inf:
+            if self._state.roaming_clients and self._arrivals_with_all_relays[client[0]] < math.inf:
                 return THROUGH_CLIENT
             if self._deadline == self._event.expires:
                 return "partitioned", NO_PATH_IN_LIFETIME
@@ -383,7 +383,7 @@ class LossClassifier:
             return "congestion", f"a node had a backlog: {detail}"
         return None
 
-    # Routing without a tree
+    # Mesh routing
 
     def _without_tree(self, host: int) -> tuple[Cause, FailedHop]:
         source = self._event.source
@@ -409,18 +409,18 @@ class LossClassifier:
     def _was_alone_on_tree(self, host: int) -> bool:
         """A node of the default strategy starts on a tree of its own, and takes no broadcast until it has left that."""
         published = self._event.published
-        if self._config.treeless or self._is_limited_flood or host in self._state.devices:
+        if self._config.mesh_routing or self._is_limited_flood or host in self._state.roaming_clients:
             return False
         has_left = self._evidence.broadcast_times.overlap(host, published, published + TRANSIT)
         return not has_left and not self._evidence.forest.neighbors({host}, published)
 
     def _broker_of(self, host: int) -> int:
         """Return the broker to which a roaming client was attached, or else the host itself."""
-        if host not in self._state.devices:
+        if host not in self._state.roaming_clients:
             return host
         forest = self._evidence.forest
         at = self._event.published
-        brokers = forest.fragments(host, host, at) - self._state.devices
+        brokers = forest.fragments(host, host, at) - self._state.roaming_clients
         if path := forest.path(host, min(brokers, default=host), at):
             return path[0].far
         return host
@@ -440,9 +440,9 @@ class LossClassifier:
             return "handoff", EVICTIONS.get(self._trace.evicted[host], "a broker ended the client's session")
         if self._trace.unsent:
             return "handoff", "the publisher gave it up before a broker had it"
-        if event.source in attachments.devices and attachments.until(event.source, event.published) is None:
+        if event.source in attachments.roaming_clients and attachments.until(event.source, event.published) is None:
             return "handoff", "the publisher was attached to no broker"
-        if host in attachments.devices and attachments.until(host, event.published) is None:
+        if host in attachments.roaming_clients and attachments.until(host, event.published) is None:
             return "handoff", "the client was attached to no broker when it was published"
         return None
 
@@ -452,14 +452,14 @@ class LossClassifier:
         if attachments is None:
             return None
         if cause[0] in WEAK_REASONS:
-            on_uplink = bool(remaining) and remaining[0].near in attachments.devices
+            on_uplink = bool(remaining) and remaining[0].near in attachments.roaming_clients
             if on_uplink and not self._only_at_source:
                 return "handoff", "the publisher had to hand it to another broker"
-            devices = [host]
+            roaming_clients = [host]
             if on_uplink:
-                devices.append(self._event.source)
-            for device in devices:
-                until = attachments.until(device, self._event.published)
+                roaming_clients.append(self._event.source)
+            for roaming_client in roaming_clients:
+                until = attachments.until(roaming_client, self._event.published)
                 if until is not None and until < self._deadline:
                     return CLIENT_MOVED
         if remaining and remaining[0].link.startswith("@") and remaining[0].far == host:
@@ -576,14 +576,14 @@ class LossClassifier:
 
     @cached_property
     def _arrivals_without_selfish(self) -> np.ndarray:
-        return self._arrivals(self._state.radio, self._state.devices | self._selfish_holders)
+        return self._arrivals(self._state.radio, self._state.roaming_clients | self._selfish_holders)
 
     @cached_property
     def _behind_weak_links(self) -> set[int]:
         """The hosts that the event could not have reached by its deadline without a weak link."""
         if self._state.strong_radio is None:
             return set()
-        arrivals = self._arrivals(self._state.strong_radio, self._state.devices)
+        arrivals = self._arrivals(self._state.strong_radio, self._state.roaming_clients)
         return set(np.flatnonzero(np.isinf(arrivals)).tolist())
 
     @cached_property

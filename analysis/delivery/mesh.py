@@ -1,4 +1,4 @@
-"""Tells transmission failures from routing decisions, for the strategies without a tree.
+"""Tells transmission failures from routing decisions, under mesh routing.
 
 A subscriber's *region* holds the hosts that never got the event, and that could have passed it to the subscriber at the
 time of publication. A failed transmission matters only if it went into that region.
@@ -30,7 +30,7 @@ class MeshTrace:
         self._sent = sorted(in_time, key=lambda record: (record.t, record.node))
         self._hears: defaultdict[int, set[int]] = defaultdict(set)  # by receiver
         for sender, receiver in state.radio.links_at(event.published):
-            if sender not in state.devices:
+            if sender not in state.roaming_clients:
                 self._hears[receiver].add(sender)
 
     def cause(self, broker: int) -> Finding:

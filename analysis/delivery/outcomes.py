@@ -222,7 +222,7 @@ def _outcomes(
     kind = event.kind
     source_down = not state.uptime.was_up(source, published, deadline)
     hosts = [host for (host, _), _ in expected]
-    arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.devices, hosts)
+    arrivals = state.radio.earliest_arrivals(source, event.published, deadline, state.roaming_clients, hosts)
     classifier = None  # built at the first loss
     for client, node_down in expected:
         host, name = client
@@ -274,7 +274,7 @@ def _deliveries(
     if state.evidence and state.evidence.middleware:
         hops = None
     elif first.node != event.source:  # The nodes count only the links between brokers.
-        hops += len(state.devices & {event.source, first.node})
+        hops += len(state.roaming_clients & {event.source, first.node})
     return len(deliveries), first.t, hops, first.recovered
 
 
@@ -363,7 +363,7 @@ def _count(state: NetworkState, event: Event, subscribers: Subscribers | None, t
 
 
 def _count_arrivals(attachments: AssociationIndex, event: Event, totals: EventTotals) -> None:
-    """Attribute deliveries and duplicates to attachments. A device gets its own events without a broker."""
+    """Attribute deliveries and duplicates to attachments. A roaming client gets its own events without a broker."""
     for kind in ("delivered", "duplicate"):
         for record in event.records(kind):
             if record.node == event.source:

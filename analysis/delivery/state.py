@@ -74,13 +74,17 @@ class NetworkState:
         )
 
     @property
-    def devices(self) -> frozenset[int]:
+    def roaming_clients(self) -> frozenset[int]:
         """The hosts of roaming clients, which relay nothing."""
-        return frozenset() if self.attachments is None else self.attachments.devices
+        return frozenset() if self.attachments is None else self.attachments.roaming_clients
 
-    def with_roaming(self, attachments: pd.DataFrame, sessions: pd.DataFrame, devices: Sequence[int]) -> NetworkState:
+    def with_roaming(
+        self, attachments: pd.DataFrame, sessions: pd.DataFrame, roaming_clients: Sequence[int]
+    ) -> NetworkState:
         """Return a copy with the results of `roaming.attachments` and `roaming.sessions`."""
-        return replace(self, attachments=AssociationIndex(attachments, devices), sessions=AssociationIndex(sessions))
+        return replace(
+            self, attachments=AssociationIndex(attachments, roaming_clients), sessions=AssociationIndex(sessions)
+        )
 
 
 def build_state(
@@ -108,7 +112,7 @@ def build_state(
         evidence=collect_evidence(run, records, intervals, truncated, attachments),
         missing_routes=missing_routes,
         publications=_recorded_publications(run, records),
-        unrecorded_nodes=outsiders.brokers | outsiders.devices,
+        unrecorded_nodes=outsiders.brokers | outsiders.roaming_clients,
         unknown_periods=UnknownPeriods(truncated),
         trajectories=() if movement is None or run.contacts_only else movement.trajectories,
     )

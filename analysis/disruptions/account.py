@@ -49,7 +49,7 @@ def build_account(
     waits, resolutions = find_waits(outcomes, sequels, state.config)
     if finder is None:
         waits = [wait for wait in waits if wait.is_avoidable]
-    add_circumstances(waits, cuts, spans.contacts if radio_known else None, spans.uptime, state.devices)
+    add_circumstances(waits, cuts, spans.contacts if radio_known else None, spans.uptime, state.roaming_clients)
     routes = []
     if finder:
         for wait in waits:

@@ -96,7 +96,7 @@ class RouteFinder:
         """Return whether the pair may have met a broken route. On the tree, each broken link is an episode already."""
         if wait.episode or not wait.is_avoidable or not self._state.config.radio_known:
             return False
-        hosts = {wait.source, wait.node} - self._state.devices
+        hosts = {wait.source, wait.node} - self._state.roaming_clients
         return self._off_tree.overlap_any(hosts, wait.published, wait.until)
 
     def _episode_of(self, wait: Wait, previous: Wait | None) -> Episode | None:
@@ -181,7 +181,7 @@ class RouteFinder:
     def _search(self, host: int, before: float) -> np.ndarray:
         """Return the radio hops to all hosts just before this time, or inf."""
         t = round(before - 1e-6, 6)
-        arrivals = self._state.radio.earliest_arrivals(host, t, t, self._state.devices)
+        arrivals = self._state.radio.earliest_arrivals(host, t, t, self._state.roaming_clients)
         return np.where(arrivals.time == t, arrivals.hops, np.inf)
 
     def _episode_at(self, broken: _Break) -> Episode:
@@ -192,7 +192,7 @@ class RouteFinder:
 
     @cached_property
     def _breaks(self) -> list[_Break]:
-        between_brokers = without_hosts(self._contacts, self._state.devices)
+        between_brokers = without_hosts(self._contacts, self._state.roaming_clients)
         ended = between_brokers[between_brokers["down"] < self._state.config.ended]
         return sorted(map(_Break._make, iter_rows(ended, "down", "i", "j")))
 

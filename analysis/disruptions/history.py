@@ -27,7 +27,7 @@ def run_episodes(
     outsiders: Outsiders,
 ) -> list[Episode]:
     """Return the episodes in order of time. `attachments` is from `roaming.attachments` if clients roam."""
-    unseen = list(outsiders.bystanders | outsiders.devices)
+    unseen = list(outsiders.bystanders | outsiders.roaming_clients)
     running = spans.uptime[~spans.uptime["node"].isin(unseen)]
     contacts = spans.contacts
     if not run.radio_known:
@@ -37,7 +37,7 @@ def run_episodes(
     tree_links = pd.concat([spans.tree_links, _links_to(outsiders.brokers, spans)])
 
     without_tree = running[~running["node"].isin(list(clients))]
-    if not run.treeless:
+    if not run.mesh_routing:
         without_tree = modes.suspensions(records, running)
     if attachments is not None:
         attachments = roaming.while_served(attachments, records["device_admitted"])

@@ -10,7 +10,7 @@ _SENTENCE_END = re.compile(r"\. (?=[A-Z])")
 # These fields mean the same in every kind that does not explain them.
 _COMMON_FIELDS = {
     "address": "the network address",
-    "attach_sequence": "the number of the device's attachment, which restarts in each epoch",
+    "attach_sequence": "the number of the roaming client's attachment, which restarts in each epoch",
     "attributes": "the event's attributes",
     "broker": "the broker's host",
     "client": "the client's name on its host",
@@ -33,7 +33,7 @@ _COMMON_FIELDS = {
     "parent": "the node's parent in the tree; null at a root",
     "path": "the brokers on the reconfiguration path",
     "peer": "the other node's id",
-    "previous_broker": "the broker that served the device before",
+    "previous_broker": "the broker that served the roaming client before",
     "published": "the time of publication that the event states",
     "publisher": "the publisher's host",
     "received_from": "the node that sent the event here",

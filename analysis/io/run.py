@@ -30,7 +30,7 @@ class MeasurementConfig(NamedTuple):
     grace: float
     deadline: float
     radio_known: bool
-    treeless: bool
+    mesh_routing: bool
     retransmits: bool
     clocks: Mapping[int, float] = {}  # see Run.clocks
     ended: float = math.inf
@@ -109,7 +109,7 @@ class Run:
             self.grace,
             self.deadline,
             self.radio_known,
-            self.treeless,
+            self.mesh_routing,
             self.retransmits,
             self.clocks,
             self.duration,
@@ -149,7 +149,7 @@ class Run:
         return str(self._setting("middleware", "system", "")) or None
 
     @property
-    def treeless(self) -> bool:
+    def mesh_routing(self) -> bool:
         """Whether the hosts keep no tree."""
         return bool(self.middleware or self._setting("node", "tree") == "none")
 

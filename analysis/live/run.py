@@ -28,7 +28,7 @@ def is_running(run: Run) -> bool:
 def follow_run(path: Path) -> LiveMap:
     """Return the live map of a run directory. Raises AnalysisError, as does its `data`."""
     run = read(path)
-    return LiveMap(run.name, _Follower(path, run).snapshot, run.treeless)
+    return LiveMap(run.name, _Follower(path, run).snapshot, run.mesh_routing)
 
 
 class _Follower:
@@ -56,7 +56,7 @@ class _Follower:
             host.position = x, y
         up = {node for node, host in self._hosts.items() if host.up}
         tree = [(a, b) for a in up for link, b in self._tree[a].items() if b in up and link in self._tree[b]]
-        tree += [(device, broker) for device in run.roaming if (broker := self._hosts[device].parent) is not None]
+        tree += [(client, broker) for client in run.roaming if (broker := self._hosts[client].parent) is not None]
         radio = [(a, b) for a, b in self._radio if (b, a) in self._radio]
         ended = bool(run.manifest) and not is_running(run)
         outcome = f"ended: {run.manifest.get('outcome')}" if ended else "running"

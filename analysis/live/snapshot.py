@@ -54,10 +54,10 @@ def undirected(pairs: Iterable[tuple[int, int]]) -> set[Link]:
 class LiveMap:
     """Turns the snapshots of a source into data for templates/live.js. Thread-safe."""
 
-    def __init__(self, title: str, source: Callable[[], Snapshot], treeless: bool) -> None:
+    def __init__(self, title: str, source: Callable[[], Snapshot], mesh_routing: bool) -> None:
         self.title = title
         self._source = source
-        self._treeless = treeless
+        self._mesh_routing = mesh_routing
         self._lock = threading.Lock()
         self._layout: np.ndarray | None = None
         self._layout_links: list[Link] = []
@@ -95,7 +95,7 @@ class LiveMap:
             "status": snapshot.status,
             "ended": snapshot.ended,
             "hosts": rows,
-            "treeless": self._treeless,
+            "mesh_routing": self._mesh_routing,
             "end": FOREVER,
             "names": [f"{host.name} ({host.age:.0f} s ago)" if host.stale else host.name for host in hosts],
             "presence": [None] * len(hosts),

@@ -135,11 +135,11 @@ def _overhead(measured: Measurements) -> Iterator[object]:
     families = by_type["family"].replace(registry.MERGED_FAMILIES)
     yield facts.Families({family: total(by_type[families == family]) for family in registry.FAMILIES})
     yield facts.Cost(
-        normalized=overhead.cost(by_type, config.treeless),
+        normalized=overhead.cost(by_type, config.mesh_routing),
         lost_links=tree.link_changes(measured.records, config.window).broken,
         event_messages=measured.totals["sent"],
         misrouted=measured.totals["misrouted"],
-        duplicates=math.nan if config.treeless else sums.counts["duplicate"],
+        duplicates=math.nan if config.mesh_routing else sums.counts["duplicate"],
     )
     yield facts.Airtime(
         total=traffic["airtime"] + traffic["ack_airtime"],
@@ -162,7 +162,7 @@ def _network(measured: Measurements) -> Iterator[object]:
     absences = records["host_absent"]
     unknown = measured.unknown_since
     yield uptime.measure_churn(measured.uptime, contacts, absences, measured.hosts, config.window, unknown)
-    if config.treeless:
+    if config.mesh_routing:
         return
     if measured.node.get("strategy") == "adaptive":
         running = uptime.known_uptime(measured.uptime, unknown)
@@ -210,7 +210,7 @@ def _connectivity(result: RunResult) -> Iterator[object]:
     rows = result.disruptions
     rows = rows[rows["in_window"] & (rows["kind"] != "startup")]
     yield facts.Disruptions(rows, result.totals["remote"])
-    if run.radio_known and not run.treeless and not result.outsiders.brokers:
+    if run.radio_known and not run.mesh_routing and not result.outsiders.brokers:
         yield disruptions.outage_facts(rows)
         shape = within(result.shape, run.window)
         yield facts.Shape(shape["radio_pairs"].to_numpy(), shape["tree_pairs"].to_numpy())
@@ -234,7 +234,7 @@ ANALYSIS_FACTS = (_losses, _waits, _connectivity, _optional)
 def without_unmeasured(metrics: Mapping[str, float], config: MeasurementConfig, has_nodes: bool) -> dict[str, float]:
     """Return the metrics with NaN for those that need what the run lacks. A middleware runs without our nodes."""
     patterns: list[str] = []
-    if config.treeless or math.isclose(metrics.get("broadcast_share", 0), 1):
+    if config.mesh_routing or math.isclose(metrics.get("broadcast_share", 0), 1):
         patterns += _NEED_A_TREE
     if not config.radio_known:
         patterns += _NEED_RADIO_LINKS

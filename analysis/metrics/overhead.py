@@ -51,10 +51,10 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
     return pd.Series([row_cost(*row) for row in iter_rows(sent, "type", "messages", "filters")], sent.index, float)
 
 
-def cost(sent: pd.DataFrame, treeless: bool) -> float:
+def cost(sent: pd.DataFrame, mesh_routing: bool) -> float:
     """Return the sum of the column `cost`, from `normalized`. NaN without a tree, or without weighted messages."""
     weighted = sent[sent["type"].isin(WEIGHTS) | sent["cost"].notna()]
-    return float(weighted["cost"].sum(skipna=False)) if len(weighted) and not treeless else math.nan
+    return float(weighted["cost"].sum(skipna=False)) if len(weighted) and not mesh_routing else math.nan
 
 
 def totals(sums: WindowSums) -> dict[str, float]:

@@ -39,7 +39,7 @@ def changes(associations: pd.DataFrame, moves: pd.DataFrame | None, tables: RunT
                 found.append(Change(at, host, left, None, None, None, None, None))
                 break
             joined, start, end = intervals[index + 1]
-            following = ((broker, t - at) for device, t, broker in attachments if device == host and start <= t < end)
+            following = ((broker, t - at) for client, t, broker in attachments if client == host and start <= t < end)
             broker, attached_after = next(following, (None, None))
             arrived = deliveries[deliveries.between(start, end, inclusive="left")]
             resumed_after = float(arrived.min()) - at if len(arrived) else None

@@ -38,7 +38,7 @@ def suspensions(tables: Tables, uptime: pd.DataFrame) -> pd.DataFrame:
 
 
 def mode_facts(tables: Tables, uptime: pd.DataFrame, window: tuple[float, float]) -> Modes:
-    """Sum the time without the tree within the measurement `window` (s)."""
+    """Sum the time in mesh routing within the measurement `window` (s)."""
     intervals = suspensions(tables, uptime)
     return Modes(
         broadcast=total_uptime(intervals, *window),

@@ -16,7 +16,7 @@ class Outsiders(NamedTuple):
 
     bystanders: frozenset[int]  # hosts that run no node
     brokers: frozenset[int]  # nodes without records that are, or may be, in the tree
-    devices: frozenset[int]  # roaming clients without records
+    roaming_clients: frozenset[int]  # roaming clients without records
 
     def without_bystanders(self, radio_links: pd.DataFrame) -> pd.DataFrame:
         """Return the radio links (`tail`, `head`) that can carry events."""
@@ -30,9 +30,9 @@ def outsiders(run: Run, recorded: Collection[int], linked: Collection[int], atta
     program on a host with `node = false` may be either.
     """
     nodeless = _nodeless(run)
-    devices = ({*run.roaming} & {*run.missing_hosts} | {*attached}) - set(recorded)
-    brokers = ({*run.missing_hosts} - nodeless | {*linked}) - set(recorded) - devices
-    return Outsiders(nodeless - {*recorded} - brokers - devices, frozenset(brokers), frozenset(devices))
+    roaming_clients = ({*run.roaming} & {*run.missing_hosts} | {*attached}) - set(recorded)
+    brokers = ({*run.missing_hosts} - nodeless | {*linked}) - set(recorded) - roaming_clients
+    return Outsiders(nodeless - {*recorded} - brokers - roaming_clients, frozenset(brokers), frozenset(roaming_clients))
 
 
 def _nodeless(run: Run) -> frozenset[int]:

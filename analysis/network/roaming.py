@@ -1,7 +1,7 @@
 """Roaming clients: their attachments and sessions, and the cost of each move.
 
-The protocol is that of cugola-murphy-picco-mobile-environment, section 4 (docs/concepts/roaming.md). A *device* is a
-host that runs only a client. Its *session* at a broker outlasts its *attachment*, until the handoff or a timeout.
+The protocol is that of cugola-murphy-picco-mobile-environment, section 4 (docs/concepts/roaming.md). A client's
+*session* at a broker outlasts its *attachment*, until the handoff or a timeout.
 """
 
 import math
@@ -32,7 +32,7 @@ _SESSION = {"device": "int64", "broker": "int64", "up": "float64", "down": "floa
 
 
 class Association(NamedTuple):
-    """An attachment or session of a device, from `up` to `down` (s)."""
+    """An attachment or session of a roaming client, from `up` to `down` (s)."""
 
     row: int  # in the frame of attachments or sessions
     broker: int
@@ -41,22 +41,22 @@ class Association(NamedTuple):
 
 
 class AssociationIndex:
-    """Attachments or sessions by device."""
+    """Attachments or sessions by client."""
 
-    def __init__(self, intervals: pd.DataFrame, devices: Iterable[int] = ()) -> None:
-        """`intervals` is from `attachments` or `sessions`. `devices` may add those that never attached."""
-        self._by_device: dict[int, list[Association]] = {}
-        for row, (device, broker, up, down) in enumerate(iter_rows(intervals, *_SESSION)):
-            self._by_device.setdefault(device, []).append(Association(row, broker, up, down))
-        self.devices = frozenset([*devices, *self._by_device])
+    def __init__(self, intervals: pd.DataFrame, roaming_clients: Iterable[int] = ()) -> None:
+        """`intervals` is from `attachments` or `sessions`. `roaming_clients` may add those that never attached."""
+        self._by_client: dict[int, list[Association]] = {}
+        for row, (client, broker, up, down) in enumerate(iter_rows(intervals, *_SESSION)):
+            self._by_client.setdefault(client, []).append(Association(row, broker, up, down))
+        self.roaming_clients = frozenset([*roaming_clients, *self._by_client])
 
-    def during(self, device: int, start: float, end: float) -> list[Association]:
-        """Return the device's associations that intersect [start, end] (s)."""
-        return [entry for entry in self._by_device.get(device, ()) if entry.up <= end and start <= entry.down]
+    def during(self, client: int, start: float, end: float) -> list[Association]:
+        """Return the client's associations that intersect [start, end] (s)."""
+        return [entry for entry in self._by_client.get(client, ()) if entry.up <= end and start <= entry.down]
 
-    def until(self, device: int, at: float) -> float | None:
-        """Return the end (s) of the device's association at `at`, or None if it has none."""
-        return max((entry.down for entry in self.during(device, at, at)), default=None)
+    def until(self, client: int, at: float) -> float | None:
+        """Return the end (s) of the client's association at `at`, or None if it has none."""
+        return max((entry.down for entry in self.during(client, at, at)), default=None)
 
 
 def attachments(tables: Tables, uptime: pd.DataFrame, end: float) -> pd.DataFrame:
@@ -73,7 +73,7 @@ def attachments(tables: Tables, uptime: pd.DataFrame, end: float) -> pd.DataFram
 
 
 def sessions(tables: Tables, uptime: pd.DataFrame, end: float) -> pd.DataFrame:
-    """Return `device`, `broker`, `up` and `down` (s) of each period in which a broker kept a device's subscriptions."""
+    """Return `device`, `broker`, `up` and `down` (s) of each period in which a broker kept a client's subscriptions."""
     periods = _with_ends(tables["session_opened"], tables["session_closed"], ["node", "device"], uptime, end)
     rows = [(opened.device, opened.node, opened.t, down) for opened, down in periods]
     return pd.DataFrame(rows, columns=list(_SESSION)).astype(_SESSION)
@@ -108,7 +108,7 @@ def _admissions(attachments: pd.DataFrame, admitted: pd.DataFrame) -> pd.DataFra
     keys = ["device", "attach_sequence"]
     spans = attachments[[*keys, "up", "down"]].reset_index()
     matches = spans.merge(admitted.rename(columns={"node": "device"}), on=keys)
-    # Sequence numbers restart in each incarnation of a device, so the time must match as well.
+    # Sequence numbers restart in each incarnation of a roaming client, so the time must match as well.
     matches = matches[matches["t"].between(matches["up"], matches["down"])]
     return matches.drop_duplicates("index").set_index("index")
 
@@ -147,7 +147,7 @@ def moves(
     frame["ping_pong"] = _ping_pongs(frame)
     frame["detached_seconds"] = _seconds_away(frame, disruptions, tables["host_association"])
 
-    # A broker may finish a handoff after the device has left, so a handoff counts for the latest attachment there.
+    # A broker may finish a handoff after the client has left, so a handoff counts for the latest attachment there.
     handoffs = tables["handoff"].rename(columns={"node": "broker"}).sort_values("t")
     handoffs = handoffs.astype({"t": "float64", "device": "int64", "broker": "int64"})  # an empty table has no types
     starts = frame[["device", "broker", "at"]].reset_index().sort_values("at", kind="stable")
@@ -158,8 +158,8 @@ def moves(
 
     trajectories = [] if movement is None else movement.trajectories
     frame["speed"] = [
-        trajectories[device].speed(at) if device < len(trajectories) else math.nan
-        for device, at in iter_rows(frame, "device", "at")
+        trajectories[client].speed(at) if client < len(trajectories) else math.nan
+        for client, at in iter_rows(frame, "device", "at")
     ]
     delays = ["detached_seconds", "speed", "admission_delay", "timed_out", "first"]
     return frame[["device", "broker", "at", "moved", *delays, "fetched", "duplicates", "ping_pong"]]

@@ -102,7 +102,7 @@ class TableHop(NamedTuple):
 
     node: int
     link: str | None = None
-    client: str | None = None  # "@" and its id for a device
+    client: str | None = None  # "@" and its id for a roaming client
     advertised: bool = False  # in the advertisement table
 
 

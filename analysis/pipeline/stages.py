@@ -99,10 +99,10 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
 
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
     host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
-    devices = {*records["device_attached"]["node"], *records["session_opened"]["device"]}
-    attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or devices else None
-    outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), devices)
-    non_brokers = {*run.roaming, *devices, *outside.bystanders}
+    roaming_clients = {*records["device_attached"]["node"], *records["session_opened"]["device"]}
+    attachments = roaming.attachments(records, spans.uptime, end) if run.roaming or roaming_clients else None
+    outside = outsiders(run, ingest.nodes, spans.tree_ends["far"].tolist(), roaming_clients)
+    non_brokers = {*run.roaming, *roaming_clients, *outside.bystanders}
     audit = recovery_time.audit_tables(run, ingest, spans)
     movement = _read_movement(run)
     state = build_state(
@@ -113,7 +113,7 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     else:
         places = positions.recorded_positions(records["position"])
     tables.write("positions", mark_times(places, run.window))
-    episodes = run_episodes(run, records, spans, attachments, {*run.roaming, *devices}, outside)
+    episodes = run_episodes(run, records, spans, attachments, {*run.roaming, *roaming_clients}, outside)
     return Network(
         run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state,
         episodes, unknown,
@@ -165,7 +165,7 @@ def build_result(
     tables.write("energy", host_energy)
     write_part_tables(tables, run.window)
     suspended = modes.suspensions(records, spans.uptime)
-    off_tree = modes.BroadcastTimes(broker_uptime if run.treeless else suspended)
+    off_tree = modes.BroadcastTimes(broker_uptime if run.mesh_routing else suspended)
     account = _account(network, totals, off_tree, tables)
     disruptions, moves, activities = _disruptions(network, account, totals, off_tree, tables)
     interruptions = sums.interruptions(account.waits, run.radio_known)

@@ -47,7 +47,7 @@ class MetricsCollector:
 
     def __init__(self, scenario: Scenario) -> None:
         self.counts: Counter[str] = Counter()  # records by kind
-        self.treeless = scenario.node.tree == "none"
+        self.mesh_routing = scenario.node.tree == "none"
         self._scenario = scenario
         self._run = scenario.run
         start = self._run.window[0]
@@ -56,7 +56,7 @@ class MetricsCollector:
             self._run.grace,
             self._run.deadline,
             radio_known=True,
-            treeless=self.treeless,
+            mesh_routing=self.mesh_routing,
             retransmits=scenario.node.retransmission,
             ended=self._run.duration,
         )
@@ -132,9 +132,9 @@ class MetricsCollector:
     @cached_property
     def _state(self) -> NetworkState:
         state = NetworkState.from_intervals(self._config, self._tables, self._intervals, len(self._scenario.names))
-        if devices := self._scenario.workload.roam:
+        if roaming_clients := self._scenario.workload.roam:
             inputs = self._tables, self._intervals.uptime, self._run.duration
-            state = state.with_roaming(roaming.attachments(*inputs), roaming.sessions(*inputs), devices)
+            state = state.with_roaming(roaming.attachments(*inputs), roaming.sessions(*inputs), roaming_clients)
         return state
 
     @cached_property

@@ -232,7 +232,7 @@ def _check_outsiders(result: RunResult) -> Iterator[Diagnostic]:
     if names := list_names(outsiders.bystanders, run.hosts):
         message = f"hosts that run no node ({names}) are left out of the physical bound and of the tree's metrics"
         yield Diagnostic("hosts-without-node", "", message)
-    if run.treeless:
+    if run.mesh_routing:
         return
     if names := list_names(outsiders.brokers, run.hosts):
         message = (
@@ -240,7 +240,7 @@ def _check_outsiders(result: RunResult) -> Iterator[Diagnostic]:
             "the loss causes unreliable"
         )
         yield Diagnostic("missing-records", "", message)
-    if names := list_names(outsiders.brokers | outsiders.devices, run.hosts):
+    if names := list_names(outsiders.brokers | outsiders.roaming_clients, run.hosts):
         message = (
             f"events that were sent towards nodes without records ({names}) never count as misrouted, so that share "
             "and the normalized cost may be too low"

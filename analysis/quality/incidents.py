@@ -14,7 +14,7 @@ ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "ev
 # These limits on filters cost airtime, but no events. The texts say what a host had, and what followed.
 FILTER_LIMITS = {
     "announced_filters": (
-        "more filters than the routing without a tree can announce",
+        "more filters than mesh routing can announce",
         "wider filters stood in, and unwanted events took airtime",
     ),
     "durable_filters": (

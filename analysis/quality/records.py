@@ -103,7 +103,7 @@ def _missing_traffic(result: RunResult) -> Iterator[str]:
     for host, (count, longest) in sorted(records.traffic_gaps.items()):
         if host not in run.roaming:
             gaps.append(f"host {host} ({count} times, {longest:.1f} s at most)")
-    if gaps and not run.treeless:  # without beacons, a host may have no traffic to report
+    if gaps and not run.mesh_routing:  # without beacons, a host may have no traffic to report
         yield (
             f"hosts stopped reporting their traffic for a while: {enumerate_briefly(gaps)}; they stalled, or some of "
             "their records are missing"
@@ -170,7 +170,7 @@ def _check_early_ends(result: RunResult) -> Iterator[Diagnostic]:
             "count as up until the end"
         )
         yield Diagnostic("truncated-records", "", message)
-    if not run.treeless and (ends := uptime.truncated_logs(run, records, result.uptime, result.truncated)):
+    if not run.mesh_routing and (ends := uptime.truncated_logs(run, records, result.uptime, result.truncated)):
         stops = result.uptime.groupby("node")["down"].max()
         hosts = enumerate_briefly(_describe_end(host, end, stops[host]) for host, end in ends.items())
         message = (

@@ -64,7 +64,7 @@ def trace_events(result: RunResult) -> tuple[dict[str, Any], list[str]]:
     for event, (attributes,) in read_records(tables, "published", ["attributes"], event_ids):
         if (area := destination(attributes)) is not None:
             events[event]["area"] = area
-    forest = None if result.run.treeless else Forest(_links(result), result.tree_ends)
+    forest = None if result.run.mesh_routing else Forest(_links(result), result.tree_ends)
     losses = [_describe_pair(pair, forest, names) for pair in lost if pair["event"] in events]
     meanings = REASONS | ({} if result.run.radio_known else WITHOUT_RADIO) | {SUBSCRIBER_DOWN: _DOWN_MEANING}
     counts = loss_reasons(result).groupby("reason")["expected"].sum().sort_values(ascending=False, kind="stable")

@@ -52,7 +52,7 @@ def render(result: RunResult) -> str:
     [metrics] = summary.numbers
     sections, omitted_keys = run_details.scenario_sections(run)
     sent = result.sent
-    if run.treeless:  # The routing messages of a strategy, such as OLSR's HELLO and TC, are in this family too.
+    if run.mesh_routing:  # The routing messages of a strategy, such as OLSR's HELLO and TC, are in this family too.
         sent = sent.replace({"family": {"subscriptions": "routing and subscriptions"}})
     families = sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     channel, channel_width = channel_series(result.tables, run.ended)
@@ -152,7 +152,7 @@ def _draw_charts(
         drawn["queueing"] = charts.queueing(channel, width)
     if len(bounded := result.interruptions.dropna(subset="seconds")):
         drawn["interruptions"] = charts.interruptions(bounded)
-    if run.treeless:
+    if run.mesh_routing:
         return drawn
     if len(result.shape) and result.shape["hosts"].max() > 0:
         drawn["shape"] = charts.fragments(result.shape, run.radio_known)

@@ -70,7 +70,7 @@ def playback_data(result: RunResult) -> Playback:
         unplaced = [name for host, name in run.hosts.items() if not _appears(trajectories[host])]
         if unplaced:
             notes.append(f"hosts without positions are not on the map: {', '.join(unplaced)}")
-    curves = [name for name, known in (("fragments", not run.treeless), ("partitions", run.radio_known)) if known]
+    curves = [name for name, known in (("fragments", not run.mesh_routing), ("partitions", run.radio_known)) if known]
     suspended = suspensions(result.ingest.tables, result.uptime)
     host_count = max(len(trajectories), 1 + max(run.hosts, default=-1))
     waypoints = []
@@ -99,7 +99,7 @@ def playback_data(result: RunResult) -> Playback:
         "shape": {name: result.shape[name].astype(int).tolist() for name in curves},
         "shapeLimit": axis_limit(result.shape[curves].max(axis=1).to_numpy(float)) if curves else None,
         "range": radio_range(run),
-        "treeless": run.treeless,
+        "mesh_routing": run.mesh_routing,
         "folder": run.path.resolve().name,
     }
     return Playback(data | backdrop | traces | diagrams, notes + diagram_notes + backdrop_notes, no_map)

@@ -113,20 +113,20 @@ def _repair_notes(history: History, repair: Replacement) -> Iterator[Note]:
 
 
 def _handoff_notes(history: History, handoff: Replacement) -> Iterator[Note]:
-    device = handoff.host
-    for record in history.between("device_detached", "node", device, handoff.noticed, handoff.noticed):
-        yield Note(record["t"], device, f"detaches ({_words(record['reason'])})")
-    for record in history.between("host_association", "host", device, handoff.start, handoff.end):
+    client = handoff.host
+    for record in history.between("device_detached", "node", client, handoff.noticed, handoff.noticed):
+        yield Note(record["t"], client, f"detaches ({_words(record['reason'])})")
+    for record in history.between("host_association", "host", client, handoff.start, handoff.end):
         if record["access_point"] is not None:
-            yield Note(record["t"], device, f"joins the access point {record['access_point']}")
-    for record in history.between("device_attached", "node", device, handoff.noticed, handoff.end)[:1]:
-        yield Note(record["t"], device, f"attaches to {history.name(record['broker'])}")
+            yield Note(record["t"], client, f"joins the access point {record['access_point']}")
+    for record in history.between("device_attached", "node", client, handoff.noticed, handoff.end)[:1]:
+        yield Note(record["t"], client, f"attaches to {history.name(record['broker'])}")
     for kind, (text, causes) in _OLD_SESSION.items():
-        for record in history.between(kind, "device", device, handoff.since, handoff.until):
+        for record in history.between(kind, "device", client, handoff.since, handoff.until):
             if record["node"] == handoff.old_peer:
                 yield Note(record["t"], record["node"], text, causes)
                 break
-    for record in history.between("handoff", "device", device, handoff.noticed, handoff.until):
+    for record in history.between("handoff", "device", client, handoff.noticed, handoff.until):
         broker = history.name(record["previous_broker"])
         if record["outcome"] == "fetched":
             text = f"has {counted(record['events'], 'event')} from {broker}"
@@ -135,8 +135,8 @@ def _handoff_notes(history: History, handoff: Replacement) -> Iterator[Note]:
         else:
             text = f"gets no events from {broker} ({record['outcome']})"
         yield Note(record["t"], record["node"], text)
-    for record in history.between("device_admitted", "node", device, handoff.noticed, handoff.until)[:1]:
-        yield Note(record["t"], device, "is served, after a timeout" if record["timed_out"] else "is served")
+    for record in history.between("device_admitted", "node", client, handoff.noticed, handoff.until)[:1]:
+        yield Note(record["t"], client, "is served, after a timeout" if record["timed_out"] else "is served")
 
 
 def _words(text: str) -> str:

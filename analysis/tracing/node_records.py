@@ -79,7 +79,7 @@ def _tree_arrivals(records: Records) -> list[tuple[float, int, str | None]]:
 
 
 def _mesh_hops(records: Records) -> Iterator[Transmission]:
-    """A strategy without a tree records only the first copy that a host receives."""
+    """Mesh routing records only the first copy that a host receives."""
     departures = sorted(records["event_sent"], key=lambda row: row[:2])
     by_sender = defaultdict(list)
     for index, (t, sender, recipient) in enumerate(departures):

@@ -206,8 +206,8 @@ def _recorded_actions(records: Records) -> Iterator[Action]:
         yield Action(t, host, "dropped", _LINK_DROPS.get(reason, "").format(other_end(link, host)))
     for t, host, reason in records["radio_dropped"]:
         yield Action(t, host, "dropped", _RADIO_DROPS.get(reason))
-    for t, host, device, reason in records["buffer_dropped"]:
-        yield Action(t, host, "dropped", f"from the buffer for host {device} ({reason})")
+    for t, host, roaming_client, reason in records["buffer_dropped"]:
+        yield Action(t, host, "dropped", f"from the buffer for host {roaming_client} ({reason})")
     for t, host, reason in records["publication_dropped"]:
         yield Action(t, host, "dropped", f"before a broker had it ({reason})")
     for t, host, reason in records["event_rejected"]:

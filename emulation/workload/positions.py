@@ -27,7 +27,7 @@ def locate(movement: Movement, host: int, time: float) -> Point | None:
 
 
 class PositionSource:
-    """Updates the position until `end` (s). `node()` returns the broker or device, or None while the host is down."""
+    """Updates the position until `end` (s). `node()` returns the host's node, or None while the host is down."""
 
     def __init__(self, clock: Scheduler, trajectory: Trajectory, end: float, node: Callable[[], Any]) -> None:
         self._clock = clock

@@ -117,7 +117,7 @@ def measure_scenario(scenario: Scenario, scenario_warnings: Sequence[Diagnostic]
     """
     start = time.process_time()
     collector = MetricsCollector(scenario)
-    involvement = None if collector.treeless else Involvement()
+    involvement = None if collector.mesh_routing else Involvement()
     observe(scenario, collector.record, involvement)
     metrics = collector.metrics()
     numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}

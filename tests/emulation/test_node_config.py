@@ -69,8 +69,8 @@ def test_decimal_literals(text, tmp_path):
 SCENARIO = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0]]\n'
 CHOICES = {name: list(key.choices) for name, key in config.keys().items() if key.choices}
 WITHOUT_BEACONS = ("flood", "counter_flood", "probabilistic_flood", "aodv", "olsr", "odmrp")
-TREELESS = (*WITHOUT_BEACONS, "mpr_flood", "structureless", "semi_probabilistic", "mpl", "shortest_path")
-DEFAULT_TREES = dict.fromkeys(TREELESS, "none") | {"colored": "colored"}
+MESH_ROUTING = (*WITHOUT_BEACONS, "mpr_flood", "structureless", "semi_probabilistic", "mpl", "shortest_path")
+DEFAULT_TREES = dict.fromkeys(MESH_ROUTING, "none") | {"colored": "colored"}
 
 
 def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
@@ -126,7 +126,7 @@ def is_compatible(
     tables = strategy == "subscription"
     exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
     return (
-        (tree == "none") == (strategy in TREELESS)
+        (tree == "none") == (strategy in MESH_ROUTING)
         and (strategy != "adaptive" or tree == "maodv")
         and (tree == "colored") == (strategy == "colored")
         and (strategy != "colored" or bool(others.get("diameter")))

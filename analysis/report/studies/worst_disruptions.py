@@ -60,7 +60,7 @@ def earlier_format_warning(runs: Sequence[RunSummary]) -> Diagnostic | None:
         return None
     message = (
         f"{len(earlier)} of {len(runs)} runs were stored by an earlier release, which did not tell what was avoidable "
-        "and had no rows for broken routes, so the losses of strategies without a tree, such as OLSR, are missing here"
+        "and had no rows for broken routes, so the losses under mesh routing, such as OLSR, are missing here"
     )
     return Diagnostic("earlier-format", "", message, "to compare strategies, sweep into another folder")
 

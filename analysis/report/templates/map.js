@@ -233,7 +233,7 @@
     $("count-hosts").textContent = running.filter((h) => !isUnknown(h)).length;
     $("count-partitions").textContent = data.radio.length ? new Set(brokers.map((h) => island[h])).size : "–";
     const onTree = brokers.filter((h) => !broadcasting[h]);
-    if (!data.treeless) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;
+    if (!data.mesh_routing) $("count-fragments").textContent = new Set(onTree.map((h) => fragment[h])).size;
     const served = new Set(attachments.filter((ends) => connects(links[0], ends) || !data.radio.length).map(([h]) => h));
     if ($("count-unserved")) $("count-unserved").textContent = running.filter((h) => clients.has(h) && !served.has(h)).length;
   }

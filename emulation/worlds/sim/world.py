@@ -7,7 +7,7 @@ from functools import partial
 from typing import Protocol
 
 from roamcast import mobility
-from roamcast.emulation import devices
+from roamcast.emulation import roaming_clients
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.medium import Capture
@@ -80,7 +80,7 @@ class ScenarioSimulation:
             radio_overrides=scenario.radio_overrides,
             own_configs={host: NodeConfig(**values) for host, values in differing.items()},
             clock=clock,
-            make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
+            make_broker=roaming_clients.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
             record_transmissions=record_transmissions,
         )

@@ -30,4 +30,4 @@ def watch(path: Path) -> Iterator[LiveMap]:
 
     view = FleetView(poll, fleet.scenario.movement() if fleet.desk else None)
     with monitor:
-        yield LiveMap(fleet.name, view.snapshot, treeless=fleet.scenario.node.tree == "none")
+        yield LiveMap(fleet.name, view.snapshot, mesh_routing=fleet.scenario.node.tree == "none")

@@ -9,7 +9,7 @@ import threading
 import time
 from typing import Any
 
-from roamcast.emulation import devices
+from roamcast.emulation import roaming_clients
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.extensions.deployment.fleet import FleetError
 from roamcast.extensions.deployment.fleet.device import agent
@@ -29,7 +29,7 @@ class Relay:
         self._host = connection.device.id
         self._schedule = schedule
         roams = self._host in scenario.workload.roam
-        self._token = devices.device_key(scenario.run.seed, self._host).hex() if roams else None
+        self._token = roaming_clients.session_token(scenario.run.seed, self._host).hex() if roams else None
         self._channel, self.supervisor_end = Channel.pair()
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._began = 0.0  # on the monotonic clock

@@ -123,6 +123,8 @@ class Gossip(Recovery):
         self._local = ctx.endpoint.local.node
         self._rng = env.random
         self.cache = Cache(ctx.store, config.cache_lifetime, env.now)
+        # Section 5 keeps local events longest, which would starve the other users of the store.
+        ctx.store.evicts_transit_first = not config.backfill_window and "carrying" not in config.features()
         self._replies = ReplyQueue(ctx.endpoint, ctx.source_router)
         # Separate from `seen`: a recovered event must still be forwarded when it arrives over the tree.
         self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)

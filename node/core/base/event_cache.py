@@ -4,7 +4,7 @@ An event is stored once, for the longest time that any component requests, or fo
 times are in seconds on the local clock: messages carry an event's age, as in the bundle protocol (RFC 9171, section
 4.4.2).
 
-Events belong to one of three classes: in transit, local (published here, or kept for gossip by a subscriber),
+Events belong to one of three classes: in transit, local (published here, or kept for recovery by a subscriber),
 and retained. A full store first drops expired events, and then evicts from the class that takes the most bytes, so no
 class starves another.
 """
@@ -60,10 +60,7 @@ class EventCache:
         self.bytes = 0
         self.drop_policy: Callable[[Iterable[CachedEvent]], CachedEvent] | None = None  # of a plug-in
         self.on_remove: list[Callable[[CachedEvent], None]] = []
-        # Gossip alone follows costa-epidemic-reliability, section 5: events in transit never displace local ones.
-        self._transit_first = (
-            "gossip" in config.features() and not config.backfill_window and "carrying" not in config.features()
-        )
+        self.evicts_transit_first = False  # if so, events in transit never displace local ones
         self._pools = self._transit, self._local, self._retained = _Pool(), _Pool(), _Pool()
         self._next_expiry = math.inf  # no pool's oldest entry expires earlier
         self._serial = 0
@@ -214,7 +211,7 @@ class EventCache:
             pool = self._local if self._local.bytes > self._transit.bytes else self._transit
             if self._retained.bytes > pool.bytes:
                 pool = self._retained
-            if self._transit_first and (self._transit.entries or target is self._transit):
+            if self.evicts_transit_first and (self._transit.entries or target is self._transit):
                 pool = self._transit
             if size > self.max_bytes or not pool.entries:
                 return False

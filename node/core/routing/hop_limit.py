@@ -14,16 +14,10 @@ MAX_LIMITED_BYTES: Final = 4096
 
 def why_refused(config: NodeConfig, size: int, is_retained: bool) -> str | None:
     """Return why an event with `size` bytes of attributes and payload cannot have a hop limit, and the remedy."""
-    features = config.features()
-    if "unlimited" in features:
+    if key := config.supplier_of("unlimited"):
         return (
-            f'found it with node.strategy = "{config.strategy}", which searches the whole network for routes; '
-            'leave it out, or choose another strategy, such as "adaptive" or "flood"'
-        )
-    if "gossip" in features:
-        return (
-            f'found it with node.recovery = "{config.recovery}", whose gossip would fetch the event from beyond the '
-            "limit; leave out one of the two"
+            f'found it with node.{key} = "{getattr(config, key)}", which reaches hosts beyond any limit; '
+            f"leave it out, or choose another {key}"
         )
     if is_retained:
         return "found it for a retained value, which every node keeps; leave out one of the two"

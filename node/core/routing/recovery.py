@@ -27,7 +27,7 @@ class Recovery(Component):
         raise NotImplementedError
 
     def has_received(self, event_id: EventId, published_at: float | None = None) -> bool:
-        """Return whether the event has arrived over the tree or by gossip."""
+        """Return whether the event has arrived over the tree or been recovered."""
         raise NotImplementedError
 
     def link_subscribed(self, link: LinkId, key: bytes) -> None:
@@ -55,7 +55,7 @@ class Context:
     """The components that an algorithm may call. `table` and `seen` are read-only, and any message may get lost."""
 
     endpoint: LocalNode
-    channels: Channels  # for gossip and counters
+    channels: Channels  # for the recovery's own messages
     source_router: SourceRouting  # for requests and replies
     table: SubscriptionTable
     seen: SeenEvents  # events published here or received over the tree

@@ -103,7 +103,7 @@ def node_status(node: Broker | RoamingNode, totals: Totals, records_lost: int) -
         "port": totals.port,
         "authenticated": node.endpoint.keys is not None,
         "problems": [problem._asdict() for problem in problems],
-        **(_broker_topology(node, totals) if isinstance(node, Broker) else _device_topology(node)),
+        **(_broker_topology(node, totals) if isinstance(node, Broker) else _roaming_topology(node)),
         "subscriptions": _subscriptions(node),
         "log": {
             "bytes": node.durable.log.bytes,
@@ -143,7 +143,7 @@ def _left_tree(broker: Broker, totals: Totals) -> dict[str, Any] | None:
     return {"seconds_ago": seconds_ago, "cause": totals.left_tree["cause"], "neighbor": totals.left_tree["neighbor"]}
 
 
-def _device_topology(device: RoamingNode) -> dict[str, Any]:
+def _roaming_topology(client: RoamingNode) -> dict[str, Any]:
     return {
         "role": "device",
         "mode": None,
@@ -152,7 +152,7 @@ def _device_topology(device: RoamingNode) -> dict[str, Any]:
         "unheard_by": [],
         "leader": None,
         "depth": None,
-        "parent": device.broker,
+        "parent": client.broker,
         "children": [],
         "repairing": False,
     }

@@ -15,7 +15,7 @@ from roamcast.node.wire.options import options_of
 
 
 class MeshStrategy(BaseStrategy, MeshForwarding):
-    """A strategy without a tree, which decides only where events go next.
+    """A strategy of mesh routing, which has no tree, and decides only where events go next.
 
     The node verifies signatures, detects duplicates and delivers to its clients. So no strategy can deliver an event
     twice, or to a client that has not subscribed.

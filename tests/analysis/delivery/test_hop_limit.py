@@ -17,7 +17,7 @@ def graph(*contacts):
 def near(source, limit, at=10.0, **changes):
     """Client 4 hears brokers 0 and 3, and client 5 goes from broker 0 to 2 at 10 s. Client 6 never attaches."""
     radio = graph((0, 1, 0), (1, 2, 0), (2, 3, 11), (0, 4, 0), (3, 4, 0), (0, 6, 0))
-    attachments = associations((4, 0, 0, END), (5, 0, 0, 10), (5, 2, 10, END), devices=[6])
+    attachments = associations((4, 0, 0, END), (5, 0, 0, 10), (5, 2, 10, END), roaming_clients=[6])
     state, _ = chain(radio=radio, attachments=attachments, **changes)
     attributes = [] if limit is None else [{"name": "@max_hops", "value": {"n": limit}}]
     event = PublishedEvent(f"{source}.1.1", {"published": [(at, source, "app", attributes, 0, None)]})

@@ -16,7 +16,7 @@ from tests.analysis.support.chain import END, EVENT, A, B, associations, chain, 
 ON_A = {"forwarded": [(10, 0, None, [A])]}
 ON_B = {"forwarded": [(10, 0, None, [A]), (11, 1, A, [B])]}
 ARRIVED = {**ON_B, "event_received": [(12, 2)]}
-TREELESS = {"treeless": True, "forest": forest()}
+MESH_ROUTING = {"mesh_routing": True, "forest": forest()}
 
 
 def cause(bound=10, due=10, source_down=False, **facts):
@@ -41,13 +41,15 @@ def test_without_a_path_the_network_was_partitioned_if_the_radio_is_known():
 
 
 def test_a_path_through_a_roaming_client_is_named_as_the_partition():
-    assert "partitioned: every path needed a roaming client" in cause(bound=None, attachments=associations(devices=[1]))
+    assert "partitioned: every path needed a roaming client" in cause(
+        bound=None, attachments=associations(roaming_clients=[1])
+    )
 
 
 def test_a_later_or_one_way_path_is_no_end_to_end_path():
     assert "only carrying" in cause(bound=12)
     assert "one-way" in cause(forest=forest(A), radio=radio(two_way=False))
-    assert "one-way" not in cause(radio=radio(two_way=False)) + cause(**TREELESS, radio=radio(two_way=False))
+    assert "one-way" not in cause(radio=radio(two_way=False)) + cause(**MESH_ROUTING, radio=radio(two_way=False))
 
 
 def test_a_late_delivery_says_how_it_came():
@@ -75,7 +77,7 @@ def test_other_middleware_gives_no_cause_on_the_path():
 
 def test_the_publishers_crash_counts_only_if_nothing_took_the_event_over():
     assert "publisher's host went down" in cause(source_down=True)
-    for progress in (ON_A, {"event_received": [(11, 1)]}, TREELESS):
+    for progress in (ON_A, {"event_received": [(11, 1)]}, MESH_ROUTING):
         assert "node_down" not in cause(source_down=True, **progress)
 
 
@@ -100,7 +102,7 @@ def test_an_event_was_rejected_if_others_were_within_a_second(at, rejected):
     assert "rejected" not in cause(event_received=[(11, 1)], rejections=rejections)
 
 
-@pytest.mark.parametrize("routing", [{}, TREELESS])
+@pytest.mark.parametrize("routing", [{}, MESH_ROUTING])
 def test_a_recorded_rejection_counts_only_where_the_event_ended(routing):
     first, last = ({hop: Rejections(frozenset({EVENT}), [])} for hop in [(1, 0), (2, 1)])
     assert "rejected" in cause(**routing, rejections=first)
@@ -298,7 +300,7 @@ def test_a_roaming_publisher_was_detached_moved_or_gave_up():
 def test_without_a_tree_a_roaming_subscribers_event_is_followed_to_its_broker(until, holders, expected):
     facts = {"event_sent": [(10, 0, None)], "event_received": [(11, host) for host in holders]}
     assert expected in cause(
-        treeless=True, forest=forest(None, "@2"), attachments=associations((2, 1, 0, until)), **facts
+        mesh_routing=True, forest=forest(None, "@2"), attachments=associations((2, 1, 0, until)), **facts
     )
 
 
@@ -306,9 +308,9 @@ def test_without_a_tree_a_roaming_subscribers_event_is_followed_to_its_broker(un
     ("facts", "expected"), [({"radio_overflows": {0: [11]}}, "overflow"), ({"up": stops(0, 10.9)}, "node_down")]
 )
 def test_without_a_tree_the_publisher_is_blamed_only_if_no_other_host_got_the_event(facts, expected):
-    assert expected in cause(**TREELESS, **facts)
-    assert "a host in range had the event" in cause(**TREELESS, **facts, event_received=[(11, 1)])
-    assert "why it was not delivered" in cause(**TREELESS, **facts, **ARRIVED)
+    assert expected in cause(**MESH_ROUTING, **facts)
+    assert "a host in range had the event" in cause(**MESH_ROUTING, **facts, event_received=[(11, 1)])
+    assert "why it was not delivered" in cause(**MESH_ROUTING, **facts, **ARRIVED)
 
 
 @pytest.mark.parametrize(
@@ -327,7 +329,7 @@ def test_without_a_tree_the_publisher_is_blamed_only_if_no_other_host_got_the_ev
     ],
 )
 def test_without_a_tree_the_first_failed_transmission_towards_the_subscriber_is_the_cause(sent, facts, expected):
-    assert expected in cause(**TREELESS, **facts, event_sent=sent)
+    assert expected in cause(**MESH_ROUTING, **facts, event_sent=sent)
 
 
 def test_between_broadcasting_hosts_a_loss_is_not_blamed_on_the_tree():
@@ -346,8 +348,8 @@ def test_among_the_hosts_that_have_yet_to_leave_it_the_event_is_followed_through
 
 
 def test_an_event_that_was_dropped_before_the_tree_was_left_is_lost_to_congestion():
-    assert cause(**TREELESS, **dropped("link_lost")).startswith("not_forwarded")
-    assert cause(**TREELESS, **dropped("congestion")).startswith("congestion")
+    assert cause(**MESH_ROUTING, **dropped("link_lost")).startswith("not_forwarded")
+    assert cause(**MESH_ROUTING, **dropped("congestion")).startswith("congestion")
 
 
 def on_the_air(*frames, **facts):

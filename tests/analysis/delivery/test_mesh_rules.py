@@ -14,14 +14,14 @@ from tests.analysis.support.chain import EVENT, associations, chain, radio
 
 def cause(holders, **facts) -> str:
     """Return "reason: detail (near, far)"."""
-    state, records = chain(treeless=True, **facts)
+    state, records = chain(mesh_routing=True, **facts)
     (reason, detail), hop = MeshTrace(state, PublishedEvent(EVENT, records), holders, selfish=set()).cause(2)
     return f"{reason}: {detail} {hop}"
 
 
 def test_a_roaming_client_is_no_host_on_the_way():
     assert cause({0}).endswith("towards the subscriber (0, 1)")
-    assert cause({0}, attachments=associations(devices=[1])).endswith("towards the subscriber (None, None)")
+    assert cause({0}, attachments=associations(roaming_clients=[1])).endswith("towards the subscriber (None, None)")
 
 
 def test_a_one_way_link_explains_why_the_event_was_not_sent():
@@ -41,7 +41,7 @@ def test_the_cause_is_unknown_if_a_host_that_may_have_got_the_event_lost_records
 
 def test_a_selfish_host_is_blamed_only_beside_the_hosts_that_missed_the_event():
     def finding(holders, selfish, **facts):
-        state, records = chain(treeless=True, **facts)
+        state, records = chain(mesh_routing=True, **facts)
         return MeshTrace(state, PublishedEvent(EVENT, records), holders, selfish).cause(2)
 
     assert finding({0, 1}, {0, 1}) == (withheld_by({1}), (1, 2))

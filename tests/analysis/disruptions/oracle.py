@@ -62,7 +62,7 @@ def service(result) -> set[tuple]:
         held.append(("client", client, broker, t, min(ends)))
     for host, up, down in uptime:
         left = [t for t, node in rows(result, "mode_changed", "t node") if node == host and up <= t <= down]
-        if host not in clients and (result.run.treeless or left):
+        if host not in clients and (result.run.mesh_routing or left):
             others = [other for other in result.run.hosts if other not in clients]
             held += [("partition", *sorted((host, other)), min(left, default=up), down) for other in others]
     contacts = rows(result, "contacts", "i j up down")

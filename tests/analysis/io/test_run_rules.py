@@ -16,8 +16,8 @@ def run_with(**changes):
 @pytest.mark.parametrize(
     ("scenario", "name", "value"),
     [
-        ({"middleware": {"system": "mqtt"}}, "treeless", True),
-        ({"node": {"tree": "none"}}, "treeless", True),
+        ({"middleware": {"system": "mqtt"}}, "mesh_routing", True),
+        ({"node": {"tree": "none"}}, "mesh_routing", True),
         ({"node": {"order": "causal"}}, "order", "causal"),
         ({"node": {"order": "none"}}, "order", None),
         ({"node": {"order": "fifo"}, "middleware": {"system": "mqtt"}}, "order", None),

@@ -15,7 +15,7 @@ def test_hosts_are_indexed_by_their_ids_and_those_without_a_position_stand_below
     }
     backdrop = {"box": [0, 0, 400, 100], "origin": "48° N", "osm": True}
     snapshot = Snapshot("now", hosts, {(4, 9), (2, 4), (4, 77)}, {(4, 9)}, backdrop)
-    data = LiveMap("walk", lambda: snapshot, treeless=True).data()
+    data = LiveMap("walk", lambda: snapshot, mesh_routing=True).data()
     expected = {
         "names": ["a", "b", "c"],
         "waypoints": [[0, 10, 20], [0, 300, 40], [0, 200, -40]],
@@ -25,7 +25,7 @@ def test_hosts_are_indexed_by_their_ids_and_those_without_a_position_stand_below
         "leaders": [0, 0, -1, False, 1, 0, 2, True, 2, 0, 2, False],
         "radio": [0, 1, 0, FOREVER, 1, 2, 0, FOREVER],
         "tree": [1, 2, 0, FOREVER],
-        "treeless": True,
+        "mesh_routing": True,
         "schematic": False,
         "caption": "x = y = 0 is at 48° N. Map data © OpenStreetMap contributors. "
         "On the bottom edge, without a position: c.",
@@ -35,7 +35,7 @@ def test_hosts_are_indexed_by_their_ids_and_those_without_a_position_stand_below
 
 def test_a_layout_by_links_stands_still_until_they_change():
     snapshot = Snapshot("", {node: Host(str(node)) for node in range(3)}, set(), {(0, 1), (1, 2)})
-    live = LiveMap("walk", lambda: snapshot, treeless=False)
+    live = LiveMap("walk", lambda: snapshot, mesh_routing=False)
     first = live.data()
     assert first["schematic"]
     assert live.data() == first

@@ -68,7 +68,7 @@ def test_each_fact_has_its_own_sum_and_only_known_brokers_have_a_mode(measured):
 
 
 def test_what_needs_a_tree_or_the_radios_links_is_unknown_without_them(measured):
-    groups = groups_of(measured._replace(config=measured.config._replace(treeless=True, radio_known=False)))
+    groups = groups_of(measured._replace(config=measured.config._replace(mesh_routing=True, radio_known=False)))
     assert groups.keys().isdisjoint([facts.Modes, facts.Repairs, facts.Tree])
     unknown = groups[facts.Cost].normalized, groups[facts.Cost].duplicates, groups[facts.Churn].link_breaks
     assert all(map(math.isnan, unknown))

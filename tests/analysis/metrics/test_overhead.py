@@ -20,7 +20,7 @@ from tests.analysis.support.rundirs import Log
 @pytest.mark.parametrize("carrier", ["EVENT", "TAGGED_EVENT", "CHANNEL_FRAGMENT"])
 def test_misrouted_events_cost_the_same_whatever_carried_them(carrier):
     sent = pd.DataFrame({"type": ["SUB", carrier], "messages": [2, 3], "filters": [2, math.nan]})
-    assert overhead.cost(sent.assign(cost=overhead.normalized(sent, 2)), treeless=False) == 4
+    assert overhead.cost(sent.assign(cost=overhead.normalized(sent, 2)), mesh_routing=False) == 4
 
 
 @pytest.mark.expensive

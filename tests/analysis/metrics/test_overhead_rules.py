@@ -26,12 +26,12 @@ def test_the_cost_counts_filters_bare_messages_and_each_misrouted_event_once():
         ("SUB_FLUSH", 5),
         ("EVENT", 0),
     ]
-    assert overhead.cost(sent, treeless=False) == 19
-    assert math.isnan(overhead.cost(sent, treeless=True))
+    assert overhead.cost(sent, mesh_routing=False) == 19
+    assert math.isnan(overhead.cost(sent, mesh_routing=True))
 
 
 def test_the_cost_is_unknown_if_any_type_lacks_its_number_of_filters():
-    assert math.isnan(overhead.cost(overhead.by_type(sums_of(SUB=(2, 50), FLUSH=(20, 40)), 0), treeless=False))
+    assert math.isnan(overhead.cost(overhead.by_type(sums_of(SUB=(2, 50), FLUSH=(20, 40)), 0), mesh_routing=False))
 
 
 def test_drops_are_summed_and_sorted_and_an_unrecorded_total_is_unknown():

@@ -67,7 +67,7 @@ def test_the_map_marks_a_device_without_records_as_unknown(tmp_path):
     [
         ({"node": False}, [], [], "bystanders"),
         ({"node": False}, [1], [], "brokers"),  # its command starts a node
-        ({"node": False}, [], [1], "devices"),
+        ({"node": False}, [], [1], "roaming_clients"),
         ({"node": False, "interface": "eth1"}, [], [], "brokers"),
         ({}, [], [], "brokers"),  # its file is lost
     ],
@@ -78,7 +78,7 @@ def test_classification(tmp_path, settings, linked, attached, kind):
 
 
 def test_a_radio_link_carries_events_unless_either_end_is_a_bystander():
-    classes = Outsiders(bystanders=frozenset({1, 2}), brokers=frozenset({3}), devices=frozenset({4}))
+    classes = Outsiders(bystanders=frozenset({1, 2}), brokers=frozenset({3}), roaming_clients=frozenset({4}))
     links = pd.DataFrame([(0, 1), (1, 0), (1, 2), (0, 3), (4, 0), (0, 5)], columns=["tail", "head"])
     links["up"] = 1  # equals a bystander's number
     usable = classes.without_bystanders(links)

@@ -135,7 +135,7 @@ def test_loss_causes(result, event, node, reason, detail):
     assert detail in pairs.loc[event, node]["detail"]
 
 
-def test_devices_count_as_subscribers(result):
+def test_roaming_clients_count_as_subscribers(result):
     assert (result.numbers["expected"], result.numbers["delivered"]) == (12, 5)
     assert result.numbers["lost_handoff"] == 6
 
@@ -174,7 +174,7 @@ def test_roaming_metrics(result):
     assert roaming.by_speed(result.moves)[0]["speed"] == "1.5 to 3"
 
 
-def test_devices_are_not_part_of_the_tree(result):
+def test_roaming_clients_are_not_part_of_the_tree(result):
     assert result.numbers["tree_share"] > 0.97
     assert result.shape["hosts"].max() == 3
 
@@ -193,7 +193,7 @@ def test_the_report_has_a_section_of_moves_by_speed(result):
 
 
 @pytest.mark.expensive
-def test_a_run_without_devices_has_no_roaming_section(tmp_path):
+def test_a_run_without_roaming_clients_has_no_roaming_section(tmp_path):
     log = Log(2, 60.0)
     log.up(0, 1)
     quiet = analyse_run(log.write(tmp_path / "run"))

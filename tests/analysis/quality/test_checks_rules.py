@@ -17,7 +17,7 @@ from tests.analysis.support.rundirs import Log
 
 COUNTS = {"expected": 100, "delivered": 80, "impossible": 0, "early": 0, "withheld": 0}
 FIELD = {"world": "field"}
-TREELESS = {"scenario": {"run": {}, "node": {"tree": "none"}}}
+MESH_ROUTING = {"scenario": {"run": {}, "node": {"tree": "none"}}}
 NO_RADIO = {"has_world_records": False}
 EMPTY = frame("node t back")
 
@@ -72,9 +72,9 @@ def messages(
         ("no-bound", {"run": NO_RADIO}, ["`radio` may only mean"]),
         ("no-bound", {}, []),
         ("unaligned-clocks", {"counted": {"early": 2}, "local": {"early": 5}}, ["7 deliveries"]),
-        ("hosts-without-node", {"outside": ([1], [2], []), "run": TREELESS}, ["(h1)"]),
+        ("hosts-without-node", {"outside": ([1], [2], []), "run": MESH_ROUTING}, ["(h1)"]),
         ("missing-records", {"outside": ([0], [1], [2])}, ["brokers without records (h1)", "records (h1, h2) never"]),
-        ("missing-records", {"outside": ([0], [1], [2]), "run": TREELESS}, []),
+        ("missing-records", {"outside": ([0], [1], [2]), "run": MESH_ROUTING}, []),
         ("settings-mismatch", {"versions": "212"}, ["different versions: 1, 2"]),
         ("node-version", {"run": FIELD | {"manifest": {"roamcast": "2"}}}, ["ran version 1"]),
         ("node-version", {"run": FIELD | {"manifest": {"roamcast": "1"}}}, []),

@@ -63,7 +63,7 @@ WARNINGS = [
     ("duplicate-identity", "h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)"),
     ("rejected-events", "unknown_signer (1)"),
     ("limit-reached", "broadcast_queue (limit 4096; 2 times at host h3), neighbors (limit 64; once at host h1) ["),
-    ("limit-reached", "host h1 had more filters than the routing without a tree can announce (announced_filters), so"),
+    ("limit-reached", "host h1 had more filters than mesh routing can announce (announced_filters), so"),
     ("limit-reached", "a publisher can keep (durable_filters), so subscribers had to send their filters again"),
     ("limit-reached", "200 a second"),
     ("congestion", "3 messages at hosts h1, h2: EVENT (2), SUB (1)"),

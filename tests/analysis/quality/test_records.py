@@ -11,7 +11,7 @@ from tests.analysis.support.rundirs import Log
 
 NAN = math.nan
 KILLED = {"manifest": {"outcome": "killed"}}
-TREELESS = {"scenario": {"node": {"tree": "none"}}}
+MESH_ROUTING = {"scenario": {"node": {"tree": "none"}}}
 GAP = {"traffic_gaps": {1: (2, 8.0)}}
 
 
@@ -44,7 +44,7 @@ UNRECORDED = frame("source missing delivered", (0, 3, 1), (1, 2, 0), (1, 2, 1))
         ({}, {"nodes_without": {"traffic": [1]}}, {}, None),
         (KILLED, {"nodes_without": {"traffic": [1]}}, {}, "did not report their traffic (1)"),
         ({}, GAP, {}, "host 1 (2 times, 8.0 s at most)"),
-        (TREELESS, GAP, {}, None),
+        (MESH_ROUTING, GAP, {}, None),
         ({"scenario": {"workload": {"roam": [1]}}}, GAP, {}, None),
         ({}, {}, {"unrecorded": UNRECORDED}, "7 publications are not on record (4 of host h1, 3 of host h0;"),
         (
@@ -63,7 +63,7 @@ UNRECORDED = frame("source missing delivered", (0, 3, 1), (1, 2, 0), (1, 2, 1))
         ({}, last_records({-1: 96.0}), {}, "the world's records end at 96.0 s"),
         ({"world": "field"}, last_records({-1: 96.0}), {}, None),
         ({}, last_records({1: 50.0}), {}, "host 1's records end at 50.0 s of 90.0 s"),
-        (TREELESS, last_records({1: 50.0}), {}, None),
+        (MESH_ROUTING, last_records({1: 50.0}), {}, None),
     ],
 )
 def test_each_kind_of_missing_records_has_one_warning_unless_it_is_normal(run, records, parts, text):

@@ -58,7 +58,7 @@ def test_flooding_shows_no_tree(tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
     text = html.render(analyse_run(log.write(tmp_path / "run")))
-    assert playback_data(text)["treeless"]
+    assert playback_data(text)["mesh_routing"]
     assert "fragments" not in playback_data(text)["shape"]
     assert 'id="count-fragments"' not in text
     assert all(loss["path"] is None for loss in playback_data(text)["losses"])

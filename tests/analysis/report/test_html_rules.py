@@ -144,7 +144,7 @@ def test_the_map_has_hundredths_of_seconds_and_tenths_of_meters(report):
         "leaders": [2, 200, 1, 0, 2, 3100, 1, 1, 2, 3300, 2, 0],
         "areas": [[[1, 2, 3, 4], 1, 600, 6000]],
         "range": 150,
-        "treeless": False,
+        "mesh_routing": False,
         "folder": "run",
     }
     assert {key: report.data[key] for key in expected} == expected

@@ -47,8 +47,8 @@ def radio(a_until: float = END, b_until: float = END, b_from: float = 0, two_way
     return ContactGraph(*np.array(links).T, hosts=3)
 
 
-def associations(*rows, devices=()) -> AssociationIndex:
-    return AssociationIndex(columns("device broker up down", rows), devices)
+def associations(*rows, roaming_clients=()) -> AssociationIndex:
+    return AssociationIndex(columns("device broker up down", rows), roaming_clients)
 
 
 def congestion(radios=(), nodes=()) -> Congestion:
@@ -94,7 +94,7 @@ def chain(
     spans = dict.fromkeys(range(3), ALWAYS) | (up or {})
     incarnations = columns("node up down", [(host, *span) for host in spans for span in spans[host]])
     uptime = UptimeIndex(incarnations)
-    config = MeasurementConfig((5, 50), grace=1, deadline=5, radio_known=True, treeless=False, retransmits=True)
+    config = MeasurementConfig((5, 50), grace=1, deadline=5, radio_known=True, mesh_routing=False, retransmits=True)
     evidence = Evidence(
         forest=forest(A, B),
         tree_states=TreeStates(columns("t line node repairing", [(0, 0, host, True) for host in repairing])),

@@ -10,7 +10,7 @@ from itertools import combinations
 import numpy as np
 
 from roamcast import mobility
-from roamcast.emulation.devices import node_factory
+from roamcast.emulation.roaming_clients import node_factory
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node.broker.broker import Broker

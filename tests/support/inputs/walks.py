@@ -66,7 +66,7 @@ def write_logs(walk: topologies.Scenario, folder: Path, clients: dict[int, str] 
     recorders = SimpleNamespace(
         world_records=lambda: lambda kind, **fields: None, node_records=partial(partial, add), flush=lambda: None
     )
-    with mock.patch("roamcast.emulation.devices.RoamingNode", _FieldDevice):
+    with mock.patch("roamcast.emulation.roaming_clients.RoamingNode", _FieldDevice):
         simulated = ScenarioSimulation(walk, walk.movement(), recorders, clock, make_broker=_FieldBroker)
         clock.run(walk.run.duration)
     for broker in filter(None, simulated.simulation.brokers):

@@ -126,7 +126,11 @@ def _check_roaming(scenario: Scenario) -> Iterator[Finding]:
         yield "workload.roam", found, 'use node.advertisements = "off", because a handoff does not carry advertisements'
     if roam and scenario.node.tree == "fixed":
         found = 'hosts that roam with node.tree = "fixed"'
-        yield "workload.roam", found, 'use node.tree = "maodv", because devices find brokers by their broadcasts'
+        yield (
+            "workload.roam",
+            found,
+            'use node.tree = "maodv", because roaming clients find brokers by their broadcasts',
+        )
     if (
         roam
         and not scenario.node.force_beacons

@@ -4,7 +4,7 @@ import signal
 from queue import SimpleQueue
 from types import SimpleNamespace
 
-from roamcast.emulation.devices import device_key
+from roamcast.emulation.roaming_clients import session_token
 from roamcast.extensions.deployment.hardware_in_the_loop import relay
 from tests.extensions.deployment.fleet.laptop_time import LaptopTime
 from tests.extensions.deployment.fleet.scripted import ScriptedConnection
@@ -43,4 +43,4 @@ def test_a_roaming_device_gets_the_session_token_of_its_twin(tmp_path):
     plan.poll.close()
     device = relay.Relay(ScriptedConnection(SimpleNamespace(id=2)), plan.scenario, plan.churn)
     device.close()
-    assert device._incarnation(0.5)["token"] == device_key(7, 2).hex()
+    assert device._incarnation(0.5)["token"] == session_token(7, 2).hex()

@@ -9,18 +9,20 @@ from hypothesis import strategies as st
 
 from roamcast.extensions.papers.gossip import cache as caches
 from roamcast.extensions.papers.gossip.cache import Cache
+from roamcast.extensions.papers.gossip.push import Push
 from roamcast.node.filters import parse
 from roamcast.node.types import EventId
 from roamcast.node.wire.events import size_of
 from tests.node.support.client_world import event_store
-from tests.node.support.recovery.recovery_harness import Clock, tagged_event
+from tests.node.support.recovery.recovery_harness import Clock, RecoveryHarness, tagged_event
 
 A, B = b"a" * 16, b"b" * 16
 
 
 def make_cache(size, lifetime, eviction, clock, rng):
     env = SimpleNamespace(now=clock, random=rng, record=lambda *_, **__: None)
-    store = event_store(env, cache_bytes=size, cache_eviction=eviction, recovery="push", backfill_window=0)
+    store = event_store(env, cache_bytes=size, cache_eviction=eviction)
+    store.evicts_transit_first = True
     return Cache(store, lifetime, clock)
 
 
@@ -119,3 +121,19 @@ def test_a_late_event_is_served_for_the_lifetime_from_its_publication_and_known_
     for clock.time, is_served, published_at in [(1005.0, True, 985.0), (1005.1, False, 985.0), (1020.1, False, None)]:
         assert cache.matching(parse("*")) == [event_id] * is_served
         assert (bool(cache.get_by_tag((A, 7, 1, 4))), cache.published_at(event_id)) == (is_served, published_at)
+
+
+@pytest.mark.parametrize(
+    ("config", "kept"),
+    [
+        ({"backfill_window": 0.0}, [1, 2, 3, 4]),
+        ({}, [2, 3, 4, 5]),
+        ({"backfill_window": 0.0, "carry": "epidemic"}, [2, 3, 4, 5]),
+    ],
+)
+def test_only_with_gossip_alone_do_events_in_transit_never_displace_local_ones(config, kept):
+    events = {k: tagged_event(k, [(A, k)], payload=bytes(1000)) for k in range(1, 6)}
+    cache = RecoveryHarness(Push, cache_bytes=4 * size_of(events[1]), **config).recovery.cache
+    for k, event in events.items():
+        cache.add(event, local=k < 5)
+    assert [k for k in events if cache.get(EventId(7, 1, k))] == kept

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.devices import node_factory
+from roamcast.emulation.roaming_clients import node_factory
 from roamcast.extensions.papers import wire
 from roamcast.extensions.papers.routing.advertisements import AdvertisedForwarding
 from roamcast.node.broker.broker import Broker

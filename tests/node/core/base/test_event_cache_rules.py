@@ -64,21 +64,6 @@ def test_an_event_that_exceeds_the_store_evicts_nothing(node):
     assert stored(store) == [1]
 
 
-@pytest.mark.parametrize(
-    ("config", "kept"),
-    [
-        ({"backfill_window": 0.0}, [1, 2, 3, 4]),
-        ({}, [2, 3, 4, 5]),
-        ({"backfill_window": 0.0, "carry": "epidemic"}, [2, 3, 4, 5]),
-    ],
-)
-def test_only_with_gossip_alone_do_events_in_transit_never_displace_local_ones(node, config, kept):
-    store = event_store(node.env, cache_bytes=ROOM, strategy="subscription", recovery="push", **config)
-    for sequence in range(1, 6):
-        store.add(event(sequence), local=sequence < 5)
-    assert stored(store) == kept
-
-
 def test_gossip_serves_an_event_from_its_publication_on_so_that_caches_cannot_renew_it_for_ever(node):
     store = event_store(node.env)
     cache = Cache(store, 10.0, node.env.now)

@@ -9,7 +9,7 @@ OTHER_DEVICE = 5
 each_strategy = pytest.mark.parametrize("strategy", ["adaptive", "shortest_path", "mpl"])
 
 
-def treeless_world(strategy, **config):
+def mesh_world(strategy, **config):
     world = world_with_device(strategy=strategy, delay=0.002, **config)
     if strategy == "adaptive":
         leave_tree(world.sim.brokers[3])
@@ -21,7 +21,7 @@ def treeless_world(strategy, **config):
 @pytest.mark.parametrize("then", ["returns", "returns late", "is cut off"])
 def test_a_device_gets_the_events_of_each_restart_of_its_only_broker(strategy, then):
     """A device that returns late finds a broker that has dropped events. One that is cut off starts on the tree."""
-    world = treeless_world(strategy)
+    world = mesh_world(strategy)
     events = published(world, 10)
     for _ in range(2):
         world.crash(0)
@@ -41,7 +41,7 @@ def test_a_device_gets_the_events_of_each_restart_of_its_only_broker(strategy, t
 @each_strategy
 @pytest.mark.parametrize(("new", "has_subscriber"), [(1, False), (1, True), (3, False)])
 def test_devices_get_the_events_of_their_crashed_broker_at_another_one(strategy, new, has_subscriber):
-    world = treeless_world(strategy)
+    world = mesh_world(strategy)
     world.subscribe(OTHER_DEVICE, 'kind = "a"')
     world.hear(OTHER_DEVICE, [0])
     if has_subscriber:
@@ -62,7 +62,7 @@ def test_devices_get_the_events_of_their_crashed_broker_at_another_one(strategy,
 @each_strategy
 @pytest.mark.parametrize("new", [0, 1])
 def test_no_client_gets_events_from_before_its_subscription(strategy, new):
-    world = treeless_world(strategy)
+    world = mesh_world(strategy)
     world.crash(0)
     world.publish(3, kind="b")
     missed = published(world, 20)
@@ -79,7 +79,7 @@ def test_no_client_gets_events_from_before_its_subscription(strategy, new):
 
 
 def test_a_publisher_sends_again_only_what_the_device_may_have_missed():
-    world = treeless_world("shortest_path")
+    world = mesh_world("shortest_path")
     world.subscribe(1, 'kind = "a"')
     world.subscribe(1, 'kind = "b"')
     published(world, 5)
@@ -98,7 +98,7 @@ def test_a_publisher_sends_again_only_what_the_device_may_have_missed():
 
 def test_a_restarted_broker_does_not_wait_for_a_neighbors_summary_to_list_a_missed_event():
     """Summaries list only a few of the older events, at random."""
-    world = treeless_world("mpl")
+    world = mesh_world("mpl")
     world.hear(DEVICE, [])
     world.crash(0)
     missed = published(world, 1)

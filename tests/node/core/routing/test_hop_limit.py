@@ -15,8 +15,8 @@ LIMITED = {"n": 1, "@max_hops": 2}
 @pytest.mark.parametrize(
     ("config", "arguments", "cause"),
     [
-        ({"strategy": "aodv"}, (), "searches the whole network"),
-        ({"strategy": "subscription", "recovery": "push"}, (), "gossip would fetch"),
+        ({"strategy": "aodv"}, (), 'node.strategy = "aodv", which reaches hosts beyond'),
+        ({"strategy": "subscription", "recovery": "push"}, (), 'node.recovery = "push", which reaches hosts beyond'),
         ({}, (b"", EventOptions(retain=True)), "retained value"),
         ({}, (bytes(MAX_LIMITED_BYTES),), "split the event"),
     ],

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.emulation.devices import device_key
+from roamcast.emulation.roaming_clients import session_token
 from roamcast.node import wire
 from roamcast.node.broker.broker import Broker
 from roamcast.node.config import NodeConfig
@@ -54,7 +54,7 @@ class KeyedWorld(World):
         env.unicast = lambda to, datagram: (self.capture.append((host, datagram)), unicast(to, datagram))
         epoch = 1_000_000 * self.seed - 1000 * incarnation + host
         if host == DEVICE:
-            return RoamingNode(host, epoch, config, env, decode, device_key(1, host), KEYS)
+            return RoamingNode(host, epoch, config, env, decode, session_token(1, host), KEYS)
         if host in self.journaled:
             return JournaledBroker(self.journals[host], host, epoch, config, env, decode, KEYS)
         return Broker(host, epoch, config, env, decode, KEYS)

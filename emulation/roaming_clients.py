@@ -1,4 +1,4 @@
-"""Node construction for scenarios with roaming devices, which run a client instead of a broker."""
+"""Node construction for scenarios with roaming clients, which run no broker."""
 
 from collections.abc import Callable
 
@@ -11,8 +11,8 @@ from roamcast.node.environment import Environment
 from roamcast.node.roaming_node import RoamingNode
 
 
-def device_key(seed: int, host: int) -> bytes:
-    """Return the 16-byte session token of a device, which is stable across restarts."""
+def session_token(seed: int, host: int) -> bytes:
+    """Return the 16-byte session token of a roaming client, which is stable across restarts."""
     return keyed_random.stream(seed, "device", host).randbytes(16)
 
 
@@ -29,7 +29,7 @@ def node_factory(
         decode: Decode = wire.decode,
     ) -> Broker | RoamingNode:
         if host in roaming:
-            return RoamingNode(host, epoch, config, env, decode, device_key(seed, host))
+            return RoamingNode(host, epoch, config, env, decode, session_token(seed, host))
         return make_broker(host, epoch, config, env, decode)
 
     return make

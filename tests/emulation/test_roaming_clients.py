@@ -37,7 +37,7 @@ def test_records_match_the_schema(run):
             assert schema.record_errors(record) == []
 
 
-def test_a_broker_with_devices_is_replayed_exactly(run):
+def test_a_broker_with_roaming_clients_is_replayed_exactly(run):
     """The broker's journal covers all inputs of sessions and handoffs. Devices have no journal."""
     scenario, directory = run
     assert {int(file.stem) for file in (directory / "journals").iterdir()} == set(range(18)) - set(
