@@ -57,7 +57,7 @@ def _read_naming(run: Path) -> Naming | None:
         hosts = toml_file.read(run / "scenario.toml")["hosts"]
     except (OSError, ValueError, KeyError):
         return None
-    from roamcast.topologies.scenario.defaults import naming_of  # not in a node-only install
+    from roamcast.topologies.scenario.host_references import naming_of  # not in a node-only install
 
     naming = naming_of(hosts if isinstance(hosts, dict) else {})
     return naming if naming.count else None

@@ -3,6 +3,7 @@
 import difflib
 import json
 import math
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -84,6 +85,8 @@ def resolve_keys(runs: Runs, names: str | Iterable[str]) -> list[str]:
         matches = matches or [key for key in known if key.endswith(f".{name}")]
         if len(matches) > 1:
             matches = [key for key in matches if len(partition(runs, [key])) > 1] or matches
+            # A study's `workload.publish.count` is also the scenario's `workload.publish[0].count`.
+            matches = [key for key in matches if "[" not in key or re.sub(r"\[\d+\]", "", key) not in matches]
         if not matches and any(name in run.metrics for run in runs):
             varying = " or ".join(factors(runs)[:5]) or "node.reconcile"
             raise AnalysisError(f"{name}: is a metric, which differs by seed; give a scenario key such as {varying}")

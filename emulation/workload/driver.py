@@ -8,7 +8,7 @@ from itertools import chain
 from typing import Any, Protocol
 
 from roamcast.emulation.scheduler import Scheduler
-from roamcast.emulation.workload import advertisements, flows, schedule
+from roamcast.emulation.workload import advertisements, flows, members, schedule
 from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
@@ -87,6 +87,7 @@ class Driver:
         if trajectories and workload.has_positions:
             for host in driven:
                 self._positions[host] = PositionSource(clock, trajectories[host], end, partial(broker_of, host))
+        workload = members.draw(workload, hosts, seed)
         generating = driven
         if workload.hosts is not None:
             generating = [host for host in workload.hosts if host in driven]
@@ -101,17 +102,17 @@ class Driver:
                 lambda: advertisements.for_generator(kind_names(workload.kinds), workload.event),
             )
         for index, subscribe in enumerate(workload.subscribe):
-            members = range(hosts) if subscribe.hosts is None else subscribe.hosts
             for host in subscribe.hosts or driven:
                 if host in driven:
                     self._schedule_period(
-                        host, schedule.subscription_periods(subscribe, index, host, len(members), seed, end)
+                        host,
+                        schedule.subscription_periods(subscribe, index, host, subscribe.host_count(hosts), seed, end),
                     )
         for index, publish in enumerate(workload.publish):
-            members = range(hosts) if publish.hosts is None else publish.hosts
-            for rank, host in enumerate(members):
+            publishers = publish.hosts or range(hosts)
+            for rank, host in enumerate(publishers):
                 if host in driven:
-                    events = table_events(publish, index, host, rank, len(members), seed, end)
+                    events = table_events(publish, index, host, rank, len(publishers), seed, end)
                     self._add_source(host, events, publish.at, partial(advertisements.for_table, publish.event))
         drawn = flows.draw(workload.flows, hosts, seed)
         for host, text in flows.subscriptions(drawn, log).items():

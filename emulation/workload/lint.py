@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.emulation.workload import plan, schedule
+from roamcast.emulation.workload import members, plan, schedule
 from roamcast.emulation.workload.positions import point_at
 from roamcast.mobility import Trajectory
 from roamcast.node import wire
@@ -142,7 +142,7 @@ def _expects_delivery(
 ) -> bool:
     """Return whether a delivery counts for workload.subscribe[index], or True if that takes too long to decide."""
     run = scenario.run
-    table = scenario.workload.subscribe[index]
+    table = members.draw(scenario.workload, len(scenario.names), run.seed).subscribe[index]
     hosts = table.hosts or range(len(scenario.names))
     candidates = (
         (host, period, event)

@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.workload import flows, sampling, schedule
+from roamcast.emulation.workload import flows, members, sampling, schedule
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 from roamcast.topologies import Scenario
@@ -102,8 +102,8 @@ def logged_event(row: Publication) -> Event:
 
 def all_events(scenario: Scenario) -> Iterator[tuple[str, int, Event]]:
     """Yield (scenario key of the source, publisher, event) for a run without downtime, grouped by source and host."""
-    workload = scenario.workload
     seed = scenario.run.seed
+    workload = members.draw(scenario.workload, len(scenario.names), seed)
     end = scenario.run.duration
     all_hosts = range(len(scenario.names))
     runs_node = scenario.hosts.runs_node

@@ -4,10 +4,8 @@ This runs before the schema, so the tables may contain anything. Invalid values 
 """
 
 import os
-import re
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,26 +14,18 @@ from pydantic import ValidationError
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
 from roamcast.mobility.statistics import run_duration
-from roamcast.node.schema import config, seeds
+from roamcast.node.schema import config
 from roamcast.node.schema.ieee80211 import default_rates
-from roamcast.topologies.scenario.errors import HOST_LISTS, MAX_REPORTED, format_problem, key_text, one_line, show
-from roamcast.topologies.scenario.groups import (
-    add_hosts,
-    expand_roaming_groups,
-    name_trace_members,
-    names_beside_trace,
-    subtables,
-)
-from roamcast.topologies.scenario.hosts import HostError, Naming
+from roamcast.topologies.scenario import host_references
+from roamcast.topologies.scenario.errors import format_problem, one_line, show
+from roamcast.topologies.scenario.groups import add_hosts, name_trace_members, names_beside_trace, rows_of, subtables
 from roamcast.topologies.scenario.inputs import link_table
 from roamcast.topologies.scenario.inputs.error import options_hint
 from roamcast.topologies.scenario.schema.mobility import kind_of
 from roamcast.topologies.scenario.schema.radio import LinksOptions
 
 type Tables = dict[str, Any]
-DEFAULT_SEEDS = 3  # hosts
 MAX_NUMBER = 1e15  # a TOML integer can be too large to convert to float
-_FLOW_LIST_DEPTHS = {"hosts": 1, "to": 1, "pairs": 2}  # the keys of [workload.flows] that name hosts
 
 
 def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Movement]) -> tuple[list[str], set[str]]:
@@ -82,7 +72,6 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     _complete_window(run)
     link_problems = _complete_from_links(path, tables)
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
-    expand_roaming_groups(workload, _table(tables, "hosts"), tables.get("groups"))
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
     if group_problems:
         problems += group_problems
@@ -90,7 +79,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     if link_problems:
         problems += link_problems
         broken |= {"radio", "hosts"}
-    unknown, unresolved = _resolve_host_names(path, tables)
+    unknown, unresolved = host_references.resolve(path, tables)
     return problems + unknown, broken | unresolved
 
 
@@ -119,22 +108,11 @@ def _is_explicit(workload: Tables) -> bool:
     return workload.get("flows") == {} or any(workload.get(key) for key in ("subscribe", "publish", "flows", "log"))
 
 
-def _flow_tables(workload: Tables) -> list[tuple[tuple[Any, ...], Tables]]:
-    """Return (location, table) for [workload.flows], or for each of [[workload.flows]]."""
-    flows = workload.get("flows")
-    rows = flows if isinstance(flows, list) else [flows]
-    return [(("workload", "flows", k), row) for k, row in enumerate(rows) if isinstance(row, dict)]
-
-
 def _inherit_payload(workload: Tables) -> None:
     """Give workload.payload to the tables without a payload of their own."""
     payload = workload.get("payload")
-    publish = workload.get("publish")
-    tables = [table for _, table in _flow_tables(workload)]
-    if isinstance(publish, list):
-        tables += publish
-    for table in tables:
-        if isinstance(table, dict) and type(payload) is int:
+    for _, table in (*rows_of(workload.get("flows")), *rows_of(workload.get("publish"))):
+        if type(payload) is int:
             table.setdefault("payload", payload)
 
 
@@ -283,101 +261,3 @@ def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
             hosts["count"] = count
         else:
             hosts["names"] = names
-
-
-def _resolve_host_names(path: Path, tables: Tables) -> tuple[list[str], set[str]]:
-    """Replace every reference to a host by its id. Return the problems and the names of their tables."""
-    hosts = _table(tables, "hosts")
-    naming = naming_of(hosts)
-    problems: list[str] = []
-    broken: set[str] = set()
-
-    def resolve(value: Any, location: tuple[Any, ...], lookup: Callable[[Any], object] = naming.host) -> Any:
-        if not isinstance(value, str) and type(value) is not int:
-            return value
-        if len(problems) >= MAX_REPORTED:  # each further hint would search all names
-            broken.add(location[0])
-            return 0
-        try:
-            return lookup(value)
-        except HostError as error:
-            broken.add(location[0])
-            problems.append(format_problem(path, key_text(location), error.found, error.hint))
-            return 0
-
-    def resolve_lists(value: Any, location: tuple[Any, ...], depth: int) -> Any:
-        if depth == 0:
-            return resolve(value, location)
-        if not isinstance(value, list):  # the schema reports other types
-            return value
-        return [resolve_lists(item, (*location, k), depth - 1) for k, item in enumerate(value)]
-
-    for location, table, keys in _host_references(tables):
-        for key in keys:
-            if key in table:
-                depth = _FLOW_LIST_DEPTHS[key] if location[:2] == ("workload", "flows") else int(key in HOST_LISTS)
-                table[key] = resolve_lists(table[key], (*location, key), depth)
-    node = _table(tables, "node")
-    if node.get("tree") == "fixed" and node.get("seeds", "") in ("", []):
-        node["seeds"] = seeds.join(seeds.FIRST_HOST + host for host in range(min(naming.count, DEFAULT_SEEDS)))
-    elif isinstance(node.get("seeds"), list):
-        lookup = partial(_seed_address, naming)
-        node["seeds"] = seeds.join(resolve(seed, ("node", "seeds", k), lookup) for k, seed in enumerate(node["seeds"]))
-    host_tables: Tables = {}
-    if "each" in hosts:
-        host_tables = _table(hosts, "each")
-    each: Tables = {}
-    for key, table in host_tables.items():
-        before = len(problems)
-        host = str(resolve(key, ("hosts", key), naming.table_host))
-        if len(problems) > before:  # do not attribute an unknown host's table to host 0
-            continue
-        if host in each and "hosts" not in broken:
-            broken.add("hosts")
-            found = f"a second table for {naming.describe(int(host))}"
-            problems.append(format_problem(path, f"hosts.{key}", found, "give one table per host"))
-        each[host] = table
-    if isinstance(hosts.get("each"), dict):
-        hosts["each"] = each
-    if hosts.get("numbers") == "names" or ("numbers" not in hosts and naming.is_ambiguous):
-        hosts["numbers"] = "ids"  # all references are ids now
-    return problems, broken
-
-
-def _seed_address(naming: Naming, seed: int | str) -> str:
-    """Return the address of a seed that is given as a host or as an address. Raises HostError."""
-    if isinstance(seed, str) and re.fullmatch(r"[0-9]+\.[0-9.:]+", seed):
-        return seed
-    return str(seeds.FIRST_HOST + naming.existing(seed))
-
-
-def naming_of(hosts: Tables) -> Naming:
-    """Return the naming of an unvalidated table [hosts]."""
-    names = hosts.get("names")
-    count = hosts.get("count")
-    numbers = hosts.get("numbers")
-    valid = isinstance(names, list) and all(isinstance(name, str) for name in names)
-    return Naming(
-        names if valid else None, count if type(count) is int else 0, numbers if isinstance(numbers, str) else None
-    )
-
-
-def _host_references(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]]:
-    """Return (location, table, keys) for every table with keys that refer to hosts."""
-    workload = _table(tables, "workload")
-    radio = _table(tables, "radio")
-    references: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
-    references.append((("node",), _table(tables, "node"), ("root",)))
-    references += [(location, table, tuple(_FLOW_LIST_DEPTHS)) for location, table in _flow_tables(workload)]
-    if "churn" in tables:
-        references.append((("churn",), _table(tables, "churn"), ("hosts",)))
-    references += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]
-    for location, rows, keys in (
-        (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),
-        (("workload", "publish"), workload.get("publish"), ("hosts",)),
-        (("radio", "links"), radio.get("links"), ("from", "to")),
-        (("faults",), tables.get("faults"), ("host", "link", "hosts")),
-    ):
-        if isinstance(rows, list):
-            references += [((*location, k), row, keys) for k, row in enumerate(rows) if isinstance(row, dict)]
-    return references

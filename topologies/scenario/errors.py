@@ -9,8 +9,7 @@ from roamcast.errors import RoamcastError
 
 type Finding = tuple[str, str, str]  # key, the value found, hint
 MAX_REPORTED = 20
-HOST_LISTS = ("hosts", "link", "roam", "pairs")  # keys that name several hosts
-HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
+HOST_KEYS = ("host", "from", "to", "hosts", "link", "roam", "pairs")
 MAX_LISTED = 32  # known words in one line
 MAX_KEY_LENGTH = 64  # characters of one part of a key that are shown
 

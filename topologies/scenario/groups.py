@@ -26,6 +26,12 @@ def subtables(table: object) -> dict[str, Table]:
     return {name: inner for name, inner in table.items() if isinstance(inner, dict)} if isinstance(table, dict) else {}
 
 
+def rows_of(value: object) -> list[tuple[int, Table]]:
+    """Return the tables in an unvalidated list, with their indexes. A single table counts as a list of one."""
+    rows = value if isinstance(value, list) else [value]
+    return [(index, row) for index, row in enumerate(rows) if isinstance(row, dict)]
+
+
 def add_hosts(hosts: Table, groups: object, explicit: set[str]) -> None:
     """Append fixed hosts with new names, and the members of groups with a `count`, to an unvalidated [hosts].
 
@@ -69,21 +75,6 @@ def name_trace_members(hosts: Table, name: str, group: Table, trace_names: Seque
     hosts.pop("count", None)
     hosts["names"] = names + members
     group["hosts"] = members
-
-
-def expand_roaming_groups(workload: Table, hosts: Table, groups: object) -> None:
-    """Replace each group's name in an unvalidated `roam` by its members. A host with the same name takes precedence."""
-    roam = workload.get("roam")
-    names = hosts.get("names", [])
-    if not isinstance(roam, (str, list)) or not isinstance(names, list):
-        return  # the schema reports these
-    members = {name: group.get("hosts") for name, group in subtables(groups).items() if name not in names}
-    expanded: list[object] = []
-    items = [roam] if isinstance(roam, str) else roam
-    for item in items:
-        group = members.get(item) if isinstance(item, str) else None
-        expanded += group if isinstance(group, list) else [item]
-    workload["roam"] = expanded
 
 
 def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> list[str]:

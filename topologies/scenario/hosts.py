@@ -17,6 +17,7 @@ from roamcast.topologies.scenario.inputs.error import InputError
 from roamcast.util.phrases import abbreviate
 
 MAX_LISTED = 8  # names in one line
+MAX_SEARCHED = 1000  # names among which a hint looks for a similar one
 _NUMBER = re.compile(r"(?<![0-9])[0-9]{1,9}(?![0-9])")
 
 type NamingArguments = tuple[tuple[str, ...] | None, int, str | None]
@@ -132,7 +133,7 @@ class Naming:
             return self._require_unambiguous(int(text))
         if self.names is None:
             raise HostError(f"{show(text)}, which is not a host", "give an id, the hosts have no names")
-        near = difflib.get_close_matches(text, self.names[:1000], 1, 0.55) if len(text) <= 64 else []
+        near = difflib.get_close_matches(text, self.names[:MAX_SEARCHED], 1, 0.55) if len(text) <= 64 else []
         hint = f'did you mean "{near[0]}"?' if near else f"known: {abbreviate(self.names, MAX_LISTED)}"
         raise HostError(f"{show(text)}, which is not a host", hint)
 

@@ -22,6 +22,8 @@ PATH_KEYS = (
     "mininet.topology",
     "churn.trace",
 )
+# The lists of tables below which a key holds for each table, so that a study can vary it.
+WORKLOAD_LISTS = ("workload.subscribe", "workload.publish", "workload.flows")
 _GROUP_TRACE = re.compile(r"groups\..+\.mobility\.trace")
 _KEY_PART = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s*+(\.|\Z)""")
 

@@ -13,7 +13,7 @@ from roamcast.migrations.formats import NewerFormatError
 from roamcast.migrations.runs import upgrade_scenario_file
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
-from roamcast.topologies.scenario import defaults, earlier_runs, examples, file_names, inheritance
+from roamcast.topologies.scenario import defaults, earlier_runs, examples, file_names, host_references, inheritance
 from roamcast.topologies.scenario.errors import ScenarioError, format_problem, show
 from roamcast.topologies.scenario.groups import inherit_area, subtables
 from roamcast.topologies.scenario.inputs import ns2_traffic
@@ -154,7 +154,7 @@ def _expand_traffic_file(path: Path, tables: Tables, hosts_known: bool) -> ns2_t
     workload["flows"] = []
     if not hosts_known or not isinstance(tables["hosts"], dict):
         return None
-    traffic = ns2_traffic.read(path.parent / name, defaults.naming_of(tables["hosts"]))
+    traffic = ns2_traffic.read(path.parent / name, host_references.naming_of(tables["hosts"]))
     workload["flows"] = traffic.flows
     return traffic
 

@@ -23,6 +23,8 @@ _NAMES = {
     "node.reconcile": "reconciliation",
     "workload.subscriptions": "filters per subscriber",
     "workload.flows.count": "flows",
+    "workload.publish.count": "publishers",
+    "workload.subscribe.count": "subscribers",
 }
 
 

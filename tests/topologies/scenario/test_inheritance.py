@@ -255,3 +255,15 @@ def test_the_nearer_of_two_bases_wins_and_is_blamed_for_an_item_of_its_list(fold
     (folder / "near.toml").write_text('base = "park.toml"\nfaults = [{ at = 99, host = 1, action = "stop" }]')
     [problem] = refused(folder, 'base = "near.toml"')
     assert problem.startswith("near.toml: faults[0].at: found 99")
+
+
+def test_an_override_below_a_list_of_the_workload_holds_for_each_of_its_tables(tmp_path):
+    (tmp_path / "two.toml").write_text(
+        "run.duration = 20\nhosts.count = 9\nmobility.area = [99, 99]\n"
+        "workload.subscribe = [{ filter = 'a = 1', count = 2 }, { filter = 'a = 2' }]\n"
+        "workload.publish = [{ event = { a = 1, b = 2 } }]\n"
+    )
+    overrides = {"workload.subscribe.count": 4, "workload.subscribe.at": 3, "workload.publish.event.a": 2}
+    workload = topologies.load(tmp_path / "two.toml", overrides).workload
+    assert [(table.filter, table.count, table.at) for table in workload.subscribe] == [("a = 1", 4, 3), ("a = 2", 4, 3)]
+    assert workload.publish[0].event == {"a": 2, "b": 2}

@@ -59,13 +59,13 @@ ONE_PROBLEM = [
     ({"node": f"hello_interval = {HUGE}"}, "node.hello_interval: found 999"),
     (
         {"tail": '[[workload.publish]]\nhosts = "all"\nevent = { a = 1 }\n'},
-        'workload.publish[0].hosts: found "all"; expected a list, [..]',
+        'workload.publish[0].hosts: found "all", which is not a host',
     ),
     (
         {"tail": "[[workload.publish]]\nhosts = 1\nevent = { a = 1 }\n"},
         "workload.publish[0].hosts: found 1; expected a list, [..]",
     ),
-    ({"workload": 'roam = "all"'}, 'workload.roam[0]: found "all", which is not a host'),
+    ({"workload": 'roam = "all"'}, 'workload.roam: found "all", which is not a host'),
     (
         {"tail": "[faults]\nat = 5\nhost = 1\naction = 'crash'\n"},
         "faults: found one table; expected a list of tables, each under [[faults]]",
@@ -81,12 +81,12 @@ ONE_PROBLEM = [
     ({"radio": "links = 3"}, "radio.links: found 3; expected a list, [..]"),
     ({"workload": "publish_interval = 'often'"}, 'workload.publish_interval: found "often"; expected a number'),
     # host references of the wrong type are reported once, as written in the file
-    ({"workload": "roam = 'a'"}, 'workload.roam[0]: found "a", which is not a host'),
+    ({"workload": "roam = 'a'"}, 'workload.roam: found "a", which is not a host'),
     ({"workload": "roam = 1"}, "workload.roam: found 1; expected a list, [..]"),
     ({"workload": "roam = [['a'], 1]"}, 'workload.roam[0]: found ["a"]; expected a host, by id or name'),
     (
         {"tail": "[[workload.publish]]\nhosts = 'all'\nevent = {a = 1}\n"},
-        'workload.publish[0].hosts: found "all"; expected a list',
+        'workload.publish[0].hosts: found "all", which is not a host',
     ),
     (
         {"tail": "[[workload.publish]]\nhost = 'all'\nevent = {a = 1}\n"},

@@ -44,7 +44,7 @@ class _ChurnKeys(Section):
         1.0, description="the probability that a host crashes instead of stopping cleanly, unless the trace says which"
     )
     hosts: Hosts | None = Field(
-        None, description="the affected hosts, by id or name; by default all that are not the `host` of a fault"
+        None, description="the affected hosts, by id, name or group; by default all that are not the `host` of a fault"
     )
     together: Annotated[tuple[str, ...], AsTuple] | None = Field(
         None, description="groups whose members go down and return together; not with a trace"

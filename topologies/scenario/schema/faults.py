@@ -56,7 +56,7 @@ class Corruption(Section):
     what: Annotated[tuple[Literal["tables", "clients", "flags", "clocks", "messages"], ...], AsTuple] = Field(
         ("tables",), min_length=1, description="the kinds of state to damage"
     )
-    hosts: Hosts | None = Field(None, description="hosts that may be hit, by id or name; by default all brokers")
+    hosts: Hosts | None = Field(None, description="hosts that may be hit, by id, name or group; by default all brokers")
     chance: float = Field(1.0, gt=0, le=1, description="the probability that each of these hosts is hit")
     share: float = Field(0.5, gt=0, le=1, description="the probability that each entry, flag or message there is hit")
     duration: Positive = Field(1.0, description='s: how long "messages" are corrupted')

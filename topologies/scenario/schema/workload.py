@@ -25,6 +25,7 @@ Area = Annotated[tuple[Annotated[float, Field(ge=-1e9, le=1e9)], ...], AsTuple]
 Pair = Annotated[tuple[Host, ...], AsTuple, Field(min_length=2, max_length=2)]
 Radius = Annotated[float, Field(gt=0, le=1e9)]
 HopLimit = Annotated[int, Field(ge=1, le=255)]
+Count = Annotated[int, Field(ge=1, le=100_000)]
 
 
 def _constants_first(event: dict[str, Value]) -> dict[str, Value]:
@@ -44,7 +45,10 @@ def snap_time(time: float) -> float:
 class Subscribe(Section):
     """[[workload.subscribe]]: explicit subscriptions."""
 
-    hosts: Hosts | None = Field(None, description="subscribers, by id or name; by default all")
+    hosts: Hosts | None = Field(None, description="subscribers, by id, name or group; by default all")
+    count: Count | None = Field(
+        None, description="number of subscribers, drawn among `hosts` by the seed; by default all"
+    )
     filter: str | None = Field(
         None, min_length=1, max_length=4096, description='a filter, such as `kind = "temp" and value > 30`'
     )
@@ -77,6 +81,10 @@ class Subscribe(Section):
         bounds = " and ".join(f"{operation} {value!r}" for operation, value in zip(operations, self.area))
         return tuple(bounds if text.strip() == "*" else f"{text} and {bounds}" for text in texts)
 
+    def host_count(self, hosts: int) -> int:
+        """Return the number of the table's subscribers in a run of `hosts` hosts."""
+        return self.count or (hosts if self.hosts is None else len(self.hosts))
+
     def expected_changes(self, duration: float) -> float:
         """Return the mean number of subscriptions and unsubscriptions of one host in a run of `duration` s."""
         span = max(min(duration, math.inf if self.until is None else self.until) - self.at, 0.0)
@@ -88,7 +96,10 @@ class Subscribe(Section):
 class Source(Section):
     """The keys that say who publishes, when, and how much."""
 
-    hosts: Hosts | None = Field(None, description="publishers, by id or name; by default all")
+    hosts: Hosts | None = Field(None, description="publishers, by id, name or group; by default all")
+    count: Count | None = Field(
+        None, description="number of publishers, drawn among `hosts` by the seed; by default all"
+    )
     at: NotNegative = Field(0.0, description="s: time at which publishing starts")
     every: Annotated[float, Field(ge=MIN_INTERVAL)] | None = Field(
         None, description="s: interval between a host's events; by default a single event"
@@ -136,7 +147,7 @@ class Source(Section):
 
     def source_count(self, hosts: int) -> int:
         """Return the number of the table's event streams in a run of `hosts` hosts."""
-        return hosts if self.hosts is None else len(self.hosts)
+        return self.count or (hosts if self.hosts is None else len(self.hosts))
 
     def expected_events(self, hosts: int, duration: float) -> float:
         """Return the mean number of the table's events in a run of `hosts` hosts and `duration` s."""
@@ -180,16 +191,14 @@ class Flows(Source):
     """[[workload.flows]]: events for one host each. Without `count` or `pairs`, each event goes to a random host."""
 
     every: Annotated[float, Field(ge=MIN_INTERVAL)] = Field(1.0, description="s: interval between a flow's events")
-    to: Hosts | None = Field(None, description="destinations to draw from, by id or name; by default all")
-    count: Annotated[int, Field(ge=1, le=100_000)] | None = Field(
-        None, description="number of flows, each between two hosts that are drawn once"
-    )
+    to: Hosts | None = Field(None, description="destinations to draw from, by id, name or group; by default all")
+    count: Count | None = Field(None, description="number of flows, each between two hosts that are drawn once")
     pairs: Annotated[tuple[Pair, ...], AsTuple] = Field(
         (), description="[source, destination] of each flow, by id or name, in place of `count`, `hosts` and `to`"
     )
 
     def source_count(self, hosts: int) -> int:
-        return len(self.pairs) or self.count or super().source_count(hosts)
+        return len(self.pairs) or super().source_count(hosts)
 
 
 def _one_or_several(tables: Any) -> Any:
@@ -235,7 +244,9 @@ class Workload(Section):
     )
     start: NotNegative = Field(0.0, description="s: time at which the generator starts")
     until: Positive | None = Field(None, description="s: when the generator stops publishing; by default never")
-    hosts: Hosts | None = Field(None, description="hosts that the generator drives, by id or name; by default all")
+    hosts: Hosts | None = Field(
+        None, description="hosts that the generator drives, by id, name or group; by default all"
+    )
     event: Event = Field(
         default={}, max_length=63, description="further attributes of the generator's events: values or distributions"
     )

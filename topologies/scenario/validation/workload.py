@@ -19,6 +19,7 @@ from roamcast.topologies.scenario.schema.workload import (
     Subscribe,
 )
 from roamcast.topologies.scenario.validation.hosts import check_id, first_duplicate
+from roamcast.util.phrases import counted
 
 MAX_EVENTS = 100_000_000  # published in a run; each takes some hundred bytes of records
 MAX_CHANGES = 10_000_000  # subscriptions and unsubscriptions in a run
@@ -62,6 +63,8 @@ def check(scenario: Scenario) -> Iterator[Finding]:
         yield from _check_table(key, table)
         if isinstance(table, Flows):
             yield from _check_flows(scenario, key, table)
+        else:
+            yield from _check_count(scenario, key, table.count, table.hosts)
     yield from _check_hosts(scenario, "workload.hosts", workload.hosts or ())
     if workload.kinds and workload.until is not None and workload.until <= workload.start:
         yield "workload.until", f"{workload.until:g}", f"expected a time after start = {workload.start:g}"
@@ -77,6 +80,17 @@ def _check_hosts(scenario: Scenario, key: str, hosts: Sequence[int]) -> Iterator
             yield key, found, "leave it out; there, only the host's own programs subscribe and publish"
     if len(set(hosts)) < len(hosts):
         yield key, f"{scenario.naming.describe(first_duplicate(hosts))} twice", "give each host once"
+
+
+def _check_count(scenario: Scenario, key: str, count: int | None, listed: Sequence[int] | None) -> Iterator[Finding]:
+    """Check that a table has enough hosts to draw from, which all run a node."""
+    if count is None:
+        return
+    candidates = listed or range(len(scenario.names))
+    if count > len(candidates):
+        yield f"{key}.count", f"{count} of {counted(len(candidates), 'host')}", f"expected at most {len(candidates)}"
+    if listed is None and not all(map(scenario.hosts.runs_node, candidates)):
+        yield f"{key}.count", "a draw among all hosts, of which some run no node", "give `hosts` to draw among"
 
 
 def _check_flows(scenario: Scenario, key: str, flows: Flows) -> Iterator[Finding]:
@@ -258,9 +272,7 @@ def _check_totals(scenario: Scenario) -> Iterator[Finding]:
             f"use a longer `every`, fewer hosts or a shorter run; at most {MAX_EVENTS:,} can be planned",
         )
     changes = sum(
-        (hosts if row.hosts is None else len(row.hosts)) * row.expected_changes(duration)
-        for row in workload.subscribe
-        if row.on is not None
+        row.host_count(hosts) * row.expected_changes(duration) for row in workload.subscribe if row.on is not None
     )
     if changes > MAX_CHANGES:
         yield (
