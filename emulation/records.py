@@ -7,6 +7,7 @@ leave a truncated last line, which readers tolerate.
 import errno
 import json
 import os
+import shutil
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -25,6 +26,12 @@ def is_disk_full(error: OSError) -> bool:
     return error.errno in _FULL
 
 
+def room_for_records(hosts: int) -> int:
+    """Return the bytes that captures leave free, so that a run that stops at a full disk keeps all its records."""
+    files = hosts + 1  # with the world's
+    return 2 * BUFFER_BYTES * files  # each may be written once more while the run stops
+
+
 class Flushable(Protocol):
     """A buffered writer."""
 
@@ -39,9 +46,13 @@ TRUNCATED_CAPTURES = "captures.cut"
 class AppendOnlyFile:
     """A new, buffered, append-only file. Methods raise DiskFull."""
 
-    def __init__(self, path: Path, header: bytes = b"", max_bytes: int | None = None) -> None:
-        """Create the file. If it would exceed `max_bytes`, it ends there and is listed in TRUNCATED_CAPTURES."""
+    def __init__(self, path: Path, header: bytes = b"", max_bytes: int | None = None, reserve: int = 0) -> None:
+        """Create the file. If it would exceed `max_bytes`, it ends there and is listed in TRUNCATED_CAPTURES.
+
+        For this file, the disk is full once less than `reserve` bytes would stay free.
+        """
         self.path = path
+        self._reserve = reserve
         self._remaining = max_bytes
         self.buffer: list[bytes] = [header] if header else []  # not written yet
         self._size = 0
@@ -82,6 +93,8 @@ class AppendOnlyFile:
         if self._full or not data:
             return
         try:
+            if self._reserve and shutil.disk_usage(self.path.parent).free < len(data) + self._reserve:
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
             with open(self._reopen(), "ab", buffering=0) as file:
                 while data:
                     data = data[file.write(data) :]

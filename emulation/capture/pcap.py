@@ -12,7 +12,7 @@ from typing import Final
 
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.frame import Frame
-from roamcast.emulation.records import AppendOnlyFile, flush_all
+from roamcast.emulation.records import AppendOnlyFile, flush_all, room_for_records
 
 MAGIC: Final = 0xA1B23C4D  # time stamps in nanoseconds
 ETHERNET, RADIOTAP = 1, 127  # link types
@@ -93,7 +93,8 @@ class Captures:
         ids = list(range(hosts) if isinstance(hosts, int) else hosts)
         head = file_header(link_type)
         suffix = AIR if link_type == RADIOTAP else ".pcap"
-        self._files = [AppendOnlyFile(folder / f"{host}{suffix}", head, max_bytes) for host in ids]
+        reserve = room_for_records(len(ids))
+        self._files = [AppendOnlyFile(folder / f"{host}{suffix}", head, max_bytes, reserve) for host in ids]
         self._buffers = [file.buffer for file in self._files]  # appended to directly, for speed
         self._max_buffered = min(MAX_BUFFERED, MAX_BUFFERED_PER_HOST * len(ids))
         self._buffered = 0  # bytes

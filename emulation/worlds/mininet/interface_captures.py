@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.emulation.capture.sniffer import BLOCK_TIMEOUT, Ring, open_ring
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.emulation.records import AppendOnlyFile
+from roamcast.emulation.records import AppendOnlyFile, room_for_records
 
 BLOCKS = 8  # of 256 KiB each, in a ring
 
@@ -39,7 +39,8 @@ class InterfaceCaptures:
             plan.poll.register(descriptor, select.EPOLLIN)
             if plan.scenario.run.capture:
                 path = plan.path / "captures" / f"{host}.pcap"
-                self.files.append(AppendOnlyFile(path, file_header(ETHERNET), plan.scenario.run.capture_limit))
+                limit = plan.scenario.run.capture_limit
+                self.files.append(AppendOnlyFile(path, file_header(ETHERNET), limit, room_for_records(plan.hosts)))
 
     @property
     def dropped(self) -> int:

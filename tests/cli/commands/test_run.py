@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import signal
 import subprocess
 import time
@@ -10,7 +9,7 @@ import time
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation import records
+from roamcast.emulation import records, runner
 from roamcast.emulation.capture import pcap
 from tests.support.command import ROOT, here, roamcast, start
 
@@ -109,11 +108,14 @@ def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
 
 
 @pytest.fixture
-def small_disk(tmp_path):
-    """A file system of 1 MB. Mounting it needs root."""
+def small_disk(tmp_path, request):
+    """A file system of 1 MB, or of the parameter's size. Mounting it needs root."""
+    size = getattr(request, "param", "1m")
     place = tmp_path / "small"
     place.mkdir()
-    done = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", place], capture_output=True, check=False)
+    done = subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", place], capture_output=True, check=False
+    )
     if done.returncode:
         pytest.skip("mounting a file system needs root; the file size limit's test covers the same code")
     yield place
@@ -131,13 +133,27 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
     found = json.loads((small_disk / "run" / "manifest.json").read_text())
     assert found["outcome"] == "disk_full"
     assert 0 < found["ended"] < 120
-    assert shutil.disk_usage(small_disk).free < 100_000
     times = [record["t"] for record in records.read(small_disk / "run" / "world.jsonl")]
     assert times == sorted(times)
     assert times
     for file in (small_disk / "run" / "captures").iterdir():
         if file.stat().st_size >= 24:
             list(pcap.read(file))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("small_disk", ["300k", "3m"], indirect=True)
+def test_on_a_full_disk_records_come_before_captures(tmp_path, small_disk):
+    scenario = topologies.load(ROOT / "topologies" / "park-12.toml", {"run.capture": True})
+    cut = runner.run(scenario, small_disk / "run")
+    manifest = json.loads((cut / "manifest.json").read_text())
+    assert manifest["outcome"] == "disk_full"
+    whole = runner.run(scenario, tmp_path / "whole")
+    for name in ["world.jsonl", *(f"nodes/{host}.jsonl" for host in range(12))]:
+        kept, expected = (
+            [record for record in records.read(run / name) if record["t"] < manifest["ended"]] for run in (cut, whole)
+        )
+        assert kept == expected != []
 
 
 @pytest.mark.expensive
