@@ -124,8 +124,7 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     is_lone_host = status["interfaces"] and status["role"] == "broker" and not status["neighbors"]
     if is_lone_host and not status["problems"] and not status["unheard_by"]:
         yield f"alone      if hosts are in range, check their status for a firewall on UDP port {status['port']}"
-    neighbors = [_neighbor_row(neighbor, status) for neighbor in status["neighbors"]]
-    yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
+    yield from _describe_peers(status)
     if lags := [_lag_row(lag) for lag in status["lags"]]:
         yield from _table(("publisher", "lag", "heard", "durable subscriber"), lags, "")
     queues = [
@@ -138,6 +137,18 @@ def format_status(status: Mapping[str, Any]) -> Iterator[str]:
     yield from _table(("client", "subscription"), listed, "no local subscriptions")
     if len(subscriptions) > len(listed):
         yield f"and {len(subscriptions) - len(listed):,} more; --json lists all"
+
+
+def _describe_peers(status: Mapping[str, Any]) -> Iterator[str]:
+    if status["role"] == "device":
+        brokers = [_link_row(broker, {status["parent"]: "attached"}) for broker in status["neighbors"]]
+        yield from _table(("broker", "loss", "signal", "heard", "state"), brokers, "no broker in range")
+        return
+    roles = {status["parent"]: "parent"} | dict.fromkeys(status["children"], "child")
+    neighbors = [_link_row(neighbor, roles) for neighbor in status["neighbors"]]
+    yield from _table(("neighbor", "loss", "signal", "heard", "tree"), neighbors, "no neighbors")
+    if clients := [_roaming_client_row(client) for client in status["roaming_clients"]]:
+        yield from _table(("roaming client", "waiting", "signal", "heard", "state"), clients, "")
 
 
 def _describe_durability(status: Mapping[str, Any]) -> Iterator[str]:
@@ -178,16 +189,25 @@ def _describe_drops(drops: Mapping[str, int]) -> str:
     return f"{sum(drops.values()):,} dropped ({reasons})" if drops else "0 dropped"
 
 
-def _neighbor_row(neighbor: Mapping[str, Any], status: Mapping[str, Any]) -> tuple[object, ...]:
-    node = neighbor["node"]
-    signal = "-" if neighbor["signal"] is None else f"{neighbor['signal']} dBm"
-    role = "parent" if node == status["parent"] else "child" if node in status["children"] else ""
-    return node, f"{neighbor['loss']:.0%}", signal, f"{neighbor['last_heard']:.1f} s ago", role
+def _link_row(peer: Mapping[str, Any], roles: Mapping[int, str]) -> tuple[object, ...]:
+    loss = "-" if peer["loss"] is None else f"{peer['loss']:.0%}"
+    return peer["node"], loss, *_reception(peer), roles.get(peer["node"], "")
+
+
+def _roaming_client_row(client: Mapping[str, Any]) -> tuple[object, ...]:
+    state = "attached" if client["attached"] else "away"
+    return client["node"], f"{client['events']:,} events", *_reception(client), state
+
+
+def _reception(peer: Mapping[str, Any]) -> tuple[str, str]:
+    signal = "-" if peer["signal"] is None else f"{peer['signal']} dBm"
+    return signal, f"{peer['last_heard']:.1f} s ago"
 
 
 def _lag_row(lag: Mapping[str, Any]) -> tuple[object, ...]:
+    events = "unknown" if lag["events"] is None else f"{lag['events']:,} events"
     heard = "-" if lag["last_heard"] is None else f"{lag['last_heard']:,.0f} s ago"
-    return lag["publisher"], f"{lag['events']:,} events", heard, lag["client"]
+    return lag["publisher"], events, heard, lag["client"]
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[object]], if_empty: str) -> Iterator[str]:

@@ -59,12 +59,16 @@ class Candidate:
         return self.entry.peer
 
     def quality(self, now: float, window: int = WINDOW, min_slots: int = MIN_SLOTS) -> float:
+        """Return `beacon_share`, reduced for a weak signal."""
+        return self.beacon_share(now, window, min_slots) * self.signal_quality
+
+    def beacon_share(self, now: float, window: int, min_slots: int) -> float:
         """Return the share of the last `window` beacons that arrived. Overdue beacons count as lost."""
         intervals = (now - self.beacon_at) / self.entry.interval
         overdue = min(max(int(intervals - 0.25), 0), WINDOW)
         slots = min(max(self.slots + overdue, min_slots), window)
         received = _count_received(self.entry.beacons << overdue, window)
-        return received / slots * self.signal_quality
+        return received / slots
 
     def forget_beacons(self, now: float) -> None:
         """Start a new history for a broker that is back in range, whose absence says nothing about the link."""
@@ -236,6 +240,19 @@ class BrokerSelector(Neighborhood):
         """Return the brokers that a client may try."""
         now = self._env.now()
         return [candidate.status(now) for candidate in self._eligible(now, exclude)]
+
+    def losses(self) -> dict[NodeId, float | None]:
+        """Return the share of recent beacons missed from each broker in range, or None before its first beacon."""
+        now = self._env.now()
+        losses: dict[NodeId, float | None] = {}
+        for node, candidate in self._candidates.items():
+            if candidate.is_gone(now):
+                continue
+            if candidate.slots:
+                losses[node] = 1 - candidate.beacon_share(now, WINDOW, 1)
+            elif candidate.answered_at > -math.inf:  # other clients are heard too, but they never answer
+                losses[node] = None
+        return losses
 
     def status_of(self, node: NodeId) -> BrokerStatus | None:
         candidate = self._candidates.get(node)

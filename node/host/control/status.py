@@ -103,14 +103,14 @@ def node_status(node: Broker | RoamingNode, totals: Totals, records_lost: int) -
         "port": totals.port,
         "authenticated": node.endpoint.keys is not None,
         "problems": [problem._asdict() for problem in problems],
-        **(_broker_topology(node, totals) if isinstance(node, Broker) else _roaming_topology(node)),
+        **(_broker_topology(node, totals) if isinstance(node, Broker) else _roaming_topology(node, totals)),
         "subscriptions": _subscriptions(node),
         "log": {
             "bytes": node.durable.log.bytes,
             "max_bytes": node.config.log_bytes,
             "error": None if node.database.error is None else str(node.database.error),
         },
-        "lags": [{"client": client, **lag._asdict()} for client, lags in node.durable.lags().items() for lag in lags],
+        "lags": _lags(node),
         "gaps": list(totals.gaps),
         "queues": [_queue(node, channel) for channel in node.links.channels()],
         "congested": node.is_congested(),
@@ -126,6 +126,7 @@ def _broker_topology(broker: Broker, totals: Totals) -> dict[str, Any]:
         "mode": mode_of(broker.routing),
         "left_tree": _left_tree(broker, totals),
         "neighbors": [_neighbor(broker, neighbor, totals) for neighbor in sorted(broker.neighbors.two_way)],
+        "roaming_clients": [_roaming_client(broker, client, totals) for client in sorted(broker.sessions.by_client)],
         "unheard_by": sorted(broker.neighbors.unheard_by()),
         "leader": tree.leader,
         "depth": tree.depth,
@@ -143,12 +144,14 @@ def _left_tree(broker: Broker, totals: Totals) -> dict[str, Any] | None:
     return {"seconds_ago": seconds_ago, "cause": totals.left_tree["cause"], "neighbor": totals.left_tree["neighbor"]}
 
 
-def _roaming_topology(client: RoamingNode) -> dict[str, Any]:
+def _roaming_topology(client: RoamingNode, totals: Totals) -> dict[str, Any]:
+    losses = client.brokers.losses()
     return {
         "role": "device",
         "mode": None,
         "left_tree": None,
-        "neighbors": [],
+        "neighbors": [_broker_in_range(client, broker, losses[broker], totals) for broker in sorted(losses)],
+        "roaming_clients": [],
         "unheard_by": [],
         "leader": None,
         "depth": None,
@@ -161,16 +164,56 @@ def _roaming_topology(client: RoamingNode) -> dict[str, Any]:
 def _neighbor(broker: Broker, neighbor: NodeId, totals: Totals) -> dict[str, Any]:
     # The protocols' own estimate of the loss starts from a pessimistic prior, which would mislead an operator.
     beacons = broker.neighbors.beacons(neighbor)
-    signal = broker.qualities.signal(neighbor)
-    if signal is None:
-        signal = next((signals[neighbor] for signals in totals.signals.values() if neighbor in signals), None)
-    silence = broker.endpoint.env.now() - broker.neighbors.heard_at(neighbor)
     return {
         "node": neighbor,
         "loss": round(beacons.count(False) / max(len(beacons), 1), 3),
-        "signal": None if signal is None else round(signal),
-        "last_heard": round(silence * broker.config.time_scale, 3),
+        "signal": _signal(neighbor, broker.qualities.signal(neighbor), totals),
+        "last_heard": _age(broker, broker.neighbors.heard_at(neighbor)),
     }
+
+
+def _broker_in_range(client: RoamingNode, broker: NodeId, loss: float | None, totals: Totals) -> dict[str, Any]:
+    return {
+        "node": broker,
+        "loss": None if loss is None else round(loss, 3),
+        "signal": _signal(broker, client.brokers.last_signal(broker), totals),
+        "last_heard": _age(client, client.brokers.heard_at(broker)),
+    }
+
+
+def _roaming_client(broker: Broker, client: NodeId, totals: Totals) -> dict[str, Any]:
+    session = broker.sessions.by_client[client]
+    is_attached = session.link is not None
+    return {
+        "node": client,
+        "attached": is_attached,
+        "signal": _signal(client, broker.qualities.signal(client), totals) if is_attached else None,
+        "last_heard": _age(broker, session.heard_at),
+        "events": len(session.buffer),
+    }
+
+
+def _signal(peer: NodeId, of_datagrams: float | None, totals: Totals) -> int | None:
+    """Return a peer's signal (dBm): that of its datagrams, or else the one that an interface has last reported."""
+    if of_datagrams is not None:
+        return round(of_datagrams)
+    return next((signals[peer] for signals in totals.signals.values() if peer in signals), None)
+
+
+def _age(node: Broker | RoamingNode, at: float) -> float:
+    """Return the real seconds since a time on the node's clock."""
+    return round((node.endpoint.env.now() - at) * node.config.time_scale, 3)
+
+
+def _lags(node: Broker | RoamingNode) -> list[dict[str, Any]]:
+    is_cut_off = isinstance(node, RoamingNode) and node.broker is None
+    rows = []
+    for client, lags in node.durable.lags().items():
+        for lag in lags:
+            if is_cut_off and lag.publisher != node.local.node:
+                lag = lag._replace(events=None)
+            rows.append({"client": client, **lag._asdict()})
+    return rows
 
 
 def _subscriptions(node: Broker | RoamingNode) -> list[dict[str, str]]:

@@ -46,12 +46,13 @@ class Lag(NamedTuple):
 
     Attributes:
         publisher: The publisher's node.
-        events: The events that the subscriber has yet to get or to skip, including those that do not match.
+        events: The events that the subscriber has yet to get or to skip, including those that do not match. None
+            on a roaming client without a broker, which cannot know.
         last_heard: The seconds since the publisher's last sign of life, or None if the node has had none.
     """
 
     publisher: int
-    events: int
+    events: int | None
     last_heard: float | None
 
 

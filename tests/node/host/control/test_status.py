@@ -8,7 +8,7 @@ from roamcast.cli.commands.status import format_status
 from roamcast.node.host.control.status import MAX_LISTED_CHARACTERS, Totals, node_status
 from roamcast.node.host.network.problems import Problem
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.recovery.durable_world import subscribed_chain
+from tests.node.support.recovery.durable_world import chain, subscribed_chain
 from tests.node.support.roaming_world import APP, World
 from tests.node.support.strategies.adaptive_world import leave_tree
 
@@ -76,6 +76,65 @@ def test_status_shows_the_lag_behind_a_publisher_and_when_it_was_last_heard():
         {"client": "reader", "publisher": 0, "events": 2, "last_heard": pytest.approx(30.5, abs=0.5)}
     ]
     assert "\n0          2 events  31 s ago  reader\n" in "\n".join(format_status(status))
+
+
+def test_a_walker_and_its_brokers_show_each_other_on_every_move():
+    world = World(2, devices=1)
+    walker = 2
+    world.subscribe(walker, "n > 0")
+    for broker, other in [(0, 1), (1, 0), (0, 1)]:
+        world.hear(walker, [broker])
+        world.run(20.0)
+        world.sim.brokers[walker].brokers.on_signal(world.sim.brokers[broker].local, -70 - broker)
+        world.sim.brokers[broker].qualities.heard(walker, -60)
+        status = status_of(world, walker)
+        [link] = status["neighbors"]
+        assert (status["parent"], link["node"], link["loss"], link["signal"]) == (broker, broker, 0, -70 - broker)
+        assert f"{broker} 0% {-70 - broker} dBm" in " ".join(" ".join(format_status(status)).split())
+        [client] = status_of(world, broker)["roaming_clients"]
+        assert (client["node"], client["attached"], client["signal"], client["events"]) == (walker, True, -60, 0)
+        assert status_of(world, other)["roaming_clients"] == []
+    world.hear(walker, [])
+    for _ in range(3):
+        world.publish(1, n=1)
+    world.run(15.0)
+    assert "no broker in range" in format_status(status_of(world, walker))
+    status = status_of(world, 0)
+    [client] = status["roaming_clients"]
+    assert (client["attached"], client["signal"], client["events"]) == (False, None, 3)
+    assert 15 < client["last_heard"] < 20
+    assert any(line.split()[:3] == ["2", "3", "events"] and line.endswith("away") for line in format_status(status))
+
+
+def test_a_walker_reports_the_loss_of_its_link():
+    world = World(1, devices=1, loss=0.2)
+    world.hear(1, [0])
+    losses = []
+    for _ in range(20):
+        world.run(16.0)
+        losses += [broker["loss"] for broker in status_of(world, 1)["neighbors"]]
+    assert sum(losses) / len(losses) == pytest.approx(0.2, abs=0.06)
+
+
+def test_a_walkers_lag_is_unknown_while_it_has_no_broker():
+    world = chain(2, devices=[1])
+    world.subscribe(1)
+    walker = world.brokers[1]
+
+    def status():
+        return node_status(walker, Totals(1), 0) | {"clients": []}
+
+    for _ in range(2):
+        world.publish()
+        world.run(10)
+        assert [lag["events"] for lag in status()["lags"]] == [0]
+        walker.move_out()
+        world.run(1)
+        world.publish()
+        world.run(5)
+        assert [lag["events"] for lag in status()["lags"]] == [None]
+        assert any(line.split()[:2] == ["0", "unknown"] for line in format_status(status()))
+        walker.move_in()
 
 
 def test_reported_loss_matches_the_link_loss():
