@@ -10,24 +10,24 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import tomli_w
 
 from roamcast import mobility
 from roamcast.emulation import runner
+from roamcast.emulation.clocks import alignment
+from roamcast.emulation.clocks.alignment import Clock, Observations
+from roamcast.emulation.clocks.bounds import IncarnationId
+from roamcast.emulation.clocks.manifest import clock_manifest
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.errors import RoamcastError
 from roamcast.extensions.deployment import contacts, desk, lint, logs, positions, replay
-from roamcast.extensions.deployment.clocks import alignment
-from roamcast.extensions.deployment.clocks.alignment import Clock, Observations
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
-from roamcast.extensions.deployment.clocks.suspend import MIN_JUMP, Jump, Suspensions
 from roamcast.extensions.deployment.history import History
 from roamcast.extensions.deployment.logs import MAX_NODE_ID, NodeLog, Record
 from roamcast.extensions.deployment.span import ScenarioTimes, Span, of_scenario
+from roamcast.extensions.deployment.suspend import MIN_JUMP, Jump, Suspensions
 from roamcast.mobility.io.tables import links
 from roamcast.mobility.io.trace import MOVEMENTS
 from roamcast.node.config import NodeConfig
@@ -164,7 +164,7 @@ def collect(
         else:
             located = positions.locate(histories, positions.read_tracks(tracks, names, start, duration))
         _write_movement(directory, located, max(names) + 1, duration)
-        directory.manifest |= _clock_manifest(start, clocks)
+        directory.manifest |= clock_manifest(start, clocks)
         exclusions = [{"node": node, "epoch": epoch, "reason": reason} for (node, epoch), reason in excluded.items()]
         directory.finish(COMPLETE, duration, nodes=nodes, names=names, excluded=exclusions, notes=notes)
     except BaseException as error:  # a partial directory would pass for a run
@@ -436,13 +436,3 @@ def _wall_clock_start(timing: _Timing, clocks: dict[IncarnationId, Clock]) -> fl
     synchronized = [name for name, clock in clocks.items() if clock.method != alignment.WALL]
     # The latest wall clock wins: a device without a real-time clock lags by the time that it was off.
     return max(alignment.wall_origins(synchronized, timing.observations, clocks), default=None)
-
-
-def _clock_manifest(start: float | None, clocks: dict[IncarnationId, Clock]) -> dict[str, object]:
-    """Return the manifest's entries for the start time and the clocks' error bounds."""
-    entries = []
-    for (node, epoch), clock in sorted(clocks.items()):
-        error = round(clock.error, 6) if math.isfinite(clock.error) else None
-        entries.append({"node": node, "epoch": epoch, "method": clock.method, "error": error})
-    started = None if start is None else datetime.fromtimestamp(start, UTC).isoformat(timespec="seconds")
-    return {"started": started, "epoch": start, "clocks": entries}

@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from roamcast.emulation.clocks.alignment import Clocks, Network
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import UnitDisk
 from roamcast.emulation.scheduler import Clock as VirtualClock
 from roamcast.errors import RoamcastError
-from roamcast.extensions.deployment.clocks.alignment import Clocks, Network
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
 from roamcast.extensions.deployment.lint import format_nodes
 from roamcast.extensions.deployment.logs import Record
 from roamcast.extensions.deployment.span import Span, between

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
-from roamcast.extensions.deployment.clocks.alignment import Alignment, Clocks, Walk
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
-from roamcast.extensions.deployment.clocks.suspend import Suspensions
+from roamcast.emulation.clocks.alignment import Alignment, Clocks, Walk
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.extensions.deployment.logs import NodeLog
+from roamcast.extensions.deployment.suspend import Suspensions
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.files import LOCK_SUFFIX
 from roamcast.node.host.recording.logs import rotated_files

@@ -16,7 +16,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.migrations import fleet as fleet_format
 from roamcast.node import schema
 from roamcast.node.host.recording.log_compaction import ESSENTIAL_KINDS

@@ -4,8 +4,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from statistics import median_low
 from typing import NamedTuple
 
-from roamcast.extensions.deployment.clocks.alignment import Clock, Clocks, Network
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
+from roamcast.emulation.clocks.alignment import Clock, Clocks, Network
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.extensions.deployment.logs import Record
 
 

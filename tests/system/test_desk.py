@@ -9,9 +9,9 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.emulation import runner
+from roamcast.emulation.clocks import alignment
 from roamcast.emulation.workload.plan import all_events
 from roamcast.extensions.deployment import desk
-from roamcast.extensions.deployment.clocks import alignment
 from roamcast.extensions.deployment.collect import collect
 from roamcast.node.client import Client
 from tests.node.support.host.field_hosts import Host, as_root, bridged, environment

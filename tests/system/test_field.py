@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.extensions.deployment.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
+from roamcast.emulation.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
 from roamcast.extensions.deployment.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.extensions.deployment.clocks.alignment import Clock
-from roamcast.extensions.deployment.clocks.bounds import OffsetRange
-from roamcast.extensions.deployment.clocks.drift import MINUTE, estimate
+from roamcast.emulation.clocks.alignment import Clock
+from roamcast.emulation.clocks.bounds import OffsetRange
+from roamcast.emulation.clocks.drift import MINUTE, estimate
 from roamcast.extensions.deployment.fleet import FleetError
 from roamcast.extensions.deployment.fleet.ssh import Connection
 

@@ -8,10 +8,10 @@ import json
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from roamcast.emulation.clocks.alignment import Clock
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.extensions.deployment import logs
-from roamcast.extensions.deployment.clocks.alignment import Clock
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
 from roamcast.extensions.deployment.hardware_in_the_loop.monitor import Sample, node_clock
 from roamcast.extensions.deployment.logs import NodeLog, Record
 from roamcast.extensions.deployment.span import Span

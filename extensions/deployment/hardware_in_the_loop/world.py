@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.emulation import addresses
+from roamcast.emulation.clocks.alignment import REFERENCE, Clock
+from roamcast.emulation.clocks.bounds import IncarnationId
 from roamcast.emulation.guest.world import GuestRun
 from roamcast.emulation.realtime.launcher import RealTimeRun
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, World, WorldError
 from roamcast.extensions.deployment import logs
-from roamcast.extensions.deployment.clocks.alignment import REFERENCE, Clock
-from roamcast.extensions.deployment.clocks.bounds import IncarnationId
 from roamcast.extensions.deployment.fleet import (
     FleetError,
     bundle,

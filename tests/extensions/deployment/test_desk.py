@@ -9,8 +9,8 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report.map import read_trajectories
 from roamcast.cli.main import main
+from roamcast.emulation.clocks.alignment import DATAGRAMS, Clock, Observations
 from roamcast.extensions.deployment import desk
-from roamcast.extensions.deployment.clocks.alignment import DATAGRAMS, Clock, Observations
 from roamcast.extensions.deployment.collect import collect
 from roamcast.extensions.deployment.desk import DeskError
 from roamcast.extensions.deployment.desk import schedules as schedules_of

@@ -8,8 +8,8 @@ import pytest
 
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.emulation.clocks.alignment import Walk
 from roamcast.extensions.deployment import lint
-from roamcast.extensions.deployment.clocks.alignment import Walk
 from roamcast.extensions.deployment.collect import collect
 from roamcast.extensions.deployment.logs import Incarnation, NodeLog
 from roamcast.node.config import NodeConfig

@@ -5,8 +5,8 @@ import tomllib
 
 import pytest
 
+from roamcast.emulation.clocks.alignment import Clock, Observations
 from roamcast.extensions.deployment import span
-from roamcast.extensions.deployment.clocks.alignment import Clock, Observations
 from roamcast.extensions.deployment.collect import collect
 from roamcast.extensions.deployment.span import ScenarioStart, ScenarioTimes
 from tests.support.inputs import walks

@@ -4,7 +4,7 @@ import math
 import random
 from itertools import combinations
 
-from roamcast.extensions.deployment.clocks.alignment import REFERENCE, Observations
+from roamcast.emulation.clocks.alignment import REFERENCE, Observations
 
 WALL_CLOCK = 1_700_000_000.0  # Unix time at which the synthetic experiments start
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from roamcast.emulation.clocks.alignment import Clock
 from roamcast.extensions.deployment import logs
-from roamcast.extensions.deployment.clocks.alignment import Clock
 from roamcast.extensions.deployment.hardware_in_the_loop import records
 from roamcast.extensions.deployment.hardware_in_the_loop.monitor import Sample, best_samples
 from tests.support.inputs.field_logs import delivery, line_of, node_records, record, with_records, write

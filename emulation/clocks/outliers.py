@@ -12,7 +12,7 @@ from itertools import accumulate
 from math import inf
 from typing import NamedTuple
 
-from roamcast.extensions.deployment.clocks.bounds import MAX_DRIFT, Bound
+from roamcast.emulation.clocks.bounds import MAX_DRIFT, Bound
 
 WINDOWS = (300.0, 60.0)  # s; bounds are compared within a window and its two neighbors
 SUPPORT = 1.0  # s; the tightest one-way bound needs a second one this close

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.extensions.deployment.clocks.bounds import MAX_DRIFT, Bound, OffsetRange, tightest
-from roamcast.extensions.deployment.clocks.outliers import informative_windows
+from roamcast.emulation.clocks.bounds import MAX_DRIFT, Bound, OffsetRange, tightest
+from roamcast.emulation.clocks.outliers import informative_windows
 
 MINUTE = 60.0  # s covered by one estimate
 STRETCHES = 8  # of each side's bounds; the tightest of each shows the steady drift

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from roamcast.extensions.deployment.clocks.alignment import DATAGRAMS, align
-from roamcast.extensions.deployment.clocks.outliers import first_and_last, informative_windows, reject_outliers
+from roamcast.emulation.clocks.alignment import DATAGRAMS, align
+from roamcast.emulation.clocks.outliers import first_and_last, informative_windows, reject_outliers
 from tests.support.inputs.clocks import A, B, C, Field, field_of, meet, random_walk
 
 

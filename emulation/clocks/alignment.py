@@ -19,8 +19,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.extensions.deployment.clocks import bounds
-from roamcast.extensions.deployment.clocks.bounds import (
+from roamcast.emulation.clocks import bounds
+from roamcast.emulation.clocks.bounds import (
     GRID_STEP,
     MAX_DRIFT,
     MAX_WANDER,
@@ -28,8 +28,8 @@ from roamcast.extensions.deployment.clocks.bounds import (
     OffsetRange,
     Pair,
 )
-from roamcast.extensions.deployment.clocks.drift import MINUTE, estimate
-from roamcast.extensions.deployment.clocks.outliers import SLACK, Delays, first_and_last, reject_outliers
+from roamcast.emulation.clocks.drift import MINUTE, estimate
+from roamcast.emulation.clocks.outliers import SLACK, Delays, first_and_last, reject_outliers
 
 MAX_OVERLAP = 1.0  # s by which two incarnations of a node may appear to overlap
 MIN_WALL_TIME = 1_672_531_200.0  # Unix time of 2023-01-01; an earlier wall clock was never set

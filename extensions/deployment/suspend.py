@@ -11,7 +11,7 @@ from itertools import combinations
 from statistics import median_low
 from typing import NamedTuple
 
-from roamcast.extensions.deployment.clocks.alignment import (
+from roamcast.emulation.clocks.alignment import (
     DATAGRAMS,
     MIN_WALL_TIME,
     ONE_WAY,
@@ -20,8 +20,8 @@ from roamcast.extensions.deployment.clocks.alignment import (
     Observations,
     delays,
 )
-from roamcast.extensions.deployment.clocks.bounds import MAX_DRIFT, Bound, IncarnationId
-from roamcast.extensions.deployment.clocks.drift import MINUTE
+from roamcast.emulation.clocks.bounds import MAX_DRIFT, Bound, IncarnationId
+from roamcast.emulation.clocks.drift import MINUTE
 
 MIN_JUMP = 0.1  # s; smaller steps of a wall clock are ignored
 SLACK = 2.0  # s by which the delays on the two sides of a jump may differ

@@ -9,8 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.extensions.deployment import lint
-from roamcast.extensions.deployment.clocks.alignment import (
+from roamcast.emulation.clocks.alignment import (
     DATAGRAMS,
     MACHINE,
     ONE_WAY,
@@ -21,7 +20,8 @@ from roamcast.extensions.deployment.clocks.alignment import (
     Observations,
     align,
 )
-from roamcast.extensions.deployment.clocks.suspend import Suspensions
+from roamcast.extensions.deployment import lint
+from roamcast.extensions.deployment.suspend import Suspensions
 from tests.support.inputs.clocks import WALL_CLOCK, A, B, C, Field, field_of, meet, random_walk
 
 

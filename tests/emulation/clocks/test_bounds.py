@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from roamcast.extensions.deployment.clocks.bounds import OffsetRange, Timeline, errors
+from roamcast.emulation.clocks.bounds import OffsetRange, Timeline, errors
 from tests.support.inputs.clocks import A, B, C
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcast.extensions.deployment.clocks.drift import estimate
+from roamcast.emulation.clocks.drift import estimate
 
 
 def test_the_offset_follows_the_midpoint_of_the_tightest_bounds_to_both_ends():

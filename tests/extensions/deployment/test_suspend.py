@@ -7,9 +7,9 @@ import pytest
 
 from roamcast.analysis.io.run import read
 from roamcast.analysis.quality.run_files import changed_files
-from roamcast.extensions.deployment.clocks.alignment import Observations
-from roamcast.extensions.deployment.clocks.suspend import Jump, Suspensions
+from roamcast.emulation.clocks.alignment import Observations
 from roamcast.extensions.deployment.collect import CollectResult, collect
+from roamcast.extensions.deployment.suspend import Jump, Suspensions
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.recording.log_compaction import compact
 from tests.support.inputs.field_logs import (

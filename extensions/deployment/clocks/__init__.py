@@ -1,1 +1,0 @@
-"""Offline synchronization of the devices' clocks."""
