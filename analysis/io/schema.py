@@ -215,6 +215,25 @@ TABLES = {
             _in_window("always true, because the table has only the pairs of"),
         ),
     ),
+    "attributes": Table(
+        "one row per attribute of each event in `outcomes`. Join the two by `run_id` and `event`, and select one "
+        "`attribute`",
+        (
+            Column("event", "string", "", "`source.epoch.sequence`"),
+            Column("attribute", "string", "", "the attribute's name"),
+            Column("value", "string", "", "its value as text, such as `temp`, `21.5` or `true`; bytes in hex"),
+            Column("number", "double", "", "its value if that is a number, or else null"),
+        ),
+    ),
+    "hosts": Table(
+        "one row per host. Join it by `run_id` and `node`, or by another column with a host, such as `source`",
+        (
+            Column("node", "int64", "", "the host's id"),
+            Column("host_name", "string", "", "its name; the id as text if it has none"),
+            Column("host_group", "string", "", "its group in the scenario's `[groups]`, or null"),
+            Column("roaming", "bool", "", "it is a roaming client, and runs no broker"),
+        ),
+    ),
     "uptime": Table(
         "when each host's node was up; no row if that is unknown, as for a device without records",
         _interval(

@@ -20,6 +20,7 @@ from roamcast import mobility
 from roamcast.analysis.captures.columns import stable_hashes
 from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering, unrecorded
+from roamcast.analysis.delivery.attributes import attribute_table
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
@@ -40,6 +41,7 @@ from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import modes, positions, roaming, tree, uptime
+from roamcast.analysis.network.hosts import host_table
 from roamcast.analysis.network.intervals import Intervals, build_intervals, with_early_requests
 from roamcast.analysis.network.outsiders import Outsiders, outsiders
 from roamcast.analysis.network.parts import write_part_tables
@@ -93,6 +95,7 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
         spans = with_early_requests(spans, records, run.scenario.get("workload", {}))
     unknown = uptime.unknown_since(run, ingest, truncated)
     lives = uptime.with_causes(uptime.known_uptime(spans.uptime, unknown), records, run.ended)
+    tables.write("hosts", host_table(run))
     tables.write("uptime", mark_intervals(lives, run.window))
     for name in ("radio_links", "contacts", "tree_links"):
         tables.write(name, mark_intervals(getattr(spans, name), run.window))
@@ -138,8 +141,10 @@ def evaluate_bucket(
     network: Network, bucket: int, records: Iterable[tuple[str, pa.Table]], tables: RunTables
 ) -> BucketResult:
     """Evaluate a bucket's events from all their records, given with their kinds. Write a file of `outcomes`."""
+    records = list(records)
     results = evaluate_events(network.state, records)
     tables.write("outcomes", results.outcomes, part=bucket)
+    tables.write("attributes", attribute_table(records, results.outcomes), part=bucket)
     return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
 
 

@@ -29,6 +29,7 @@ ANALYSED = {
     "gossip": ({"strategy": "subscription", "recovery": "combined"}, {}),
     "mesh": ({"strategy": "mpl"}, cases.CONDITIONS["sparse"]),
 }
+COPIED_TABLES = ("hosts", "attributes")  # They only repeat the scenario and the records.
 NOT_REPEATABLE = ("run_id", "speed")  # a column and a metric
 
 
@@ -68,7 +69,7 @@ def analyse(scenario: topologies.Scenario) -> Digests:
     with tempfile.TemporaryDirectory() as folder:
         result = analyse_run(runner.run(scenario, Path(folder, "run")))
         digests = {"metrics": _digest_of_rows([result.numbers])}
-        for name in TABLES.keys() - {*RUN_TABLES, "warnings"}:
+        for name in TABLES.keys() - {*RUN_TABLES, *COPIED_TABLES, "warnings"}:
             if result.tables.sources(name):
                 digests[name] = _digest_of_rows(result.tables.read(name).to_pylist())
     return digests

@@ -13,7 +13,7 @@ from roamcast.migrations.formats import Format
 from roamcast.migrations.renames import RENAMES
 
 # Raise the version when a table or a counting rule changes. Runs that have their records are then analysed again.
-TABLES = Format("tables and studies", 24)
+TABLES = Format("tables and studies", 25)
 # Every table that a released version wrote, by the first such version. Version 0 had only a study's table of runs.
 RELEASED_TABLES = {
     10: (
