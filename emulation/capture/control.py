@@ -8,7 +8,7 @@ from typing import Any
 import cbor2
 
 from roamcast.emulation.capture.pcap import Captures
-from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.frame import Frame, HandshakeFrame
 from roamcast.node import schema
 from roamcast.node.schema import encryption
 
@@ -47,6 +47,9 @@ class ControlCaptures:
     def received(self, frame: Frame, hosts: list[int], time: float) -> None:
         if frame.ethernet is not None:  # its sender has captured it
             self._captures.received(frame, hosts, time)
+
+    def handshake(self, frame: HandshakeFrame, hosts: list[int], time: float) -> None:
+        self._captures.handshake(frame, hosts, time)
 
 
 def _is_routine(datagram: bytes) -> bool:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from roamcast.emulation import addresses
-from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.frame import Frame, HandshakeFrame
 from roamcast.emulation.records import AppendOnlyFile, flush_all, room_for_records
 
 MAGIC: Final = 0xA1B23C4D  # time stamps in nanoseconds
@@ -119,6 +119,9 @@ class Captures:
         self._buffered += len(record) * len(hosts)
         if self._buffered > self._max_buffered:
             self.flush()
+
+    def handshake(self, frame: HandshakeFrame, hosts: list[int], time: float) -> None:
+        """Leave out an RTS or a CTS, which a radio never hands to its host as an Ethernet frame."""
 
     def note(self, host: int, time: float, data: bytes) -> None:
         """Append raw frame bytes to one host's capture."""

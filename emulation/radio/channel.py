@@ -14,6 +14,7 @@ class Channel(ABC):
     """Decides which hosts sense a transmission, and which can decode it. Times are in s."""
 
     busy_time: BusyTime
+    resets_nav: bool  # whether the reservation of an RTS ends early if no unicast follows (clause 10.3.2.4)
 
     @abstractmethod
     def senses(self, host: int, now: float) -> bool:
@@ -28,7 +29,7 @@ class Channel(ABC):
         """Return the rate (bit/s) for a unicast that has failed `failures` times."""
 
     @abstractmethod
-    def start(self, transmission: Transmission, airtime: float) -> None:
+    def start(self, transmission: Transmission, now: float, airtime: float) -> None:
         """Put a frame on the air, and freeze the back-offs of the hosts that sense it."""
 
     @abstractmethod
@@ -42,6 +43,10 @@ class Channel(ABC):
     @abstractmethod
     def take_occupancy(self) -> Sequence[float]:
         """Return by host the total duration of the frames sent or sensed since the previous call."""
+
+    def prevents_cts(self, host: int, now: float) -> int | None:
+        """Return the sender of any frame that keeps a host with an idle NAV from answering an RTS."""
+        return None
 
 
 class DiskChannel(Channel):
@@ -61,6 +66,7 @@ class DiskChannel(Channel):
         self._busy_since = [-1.0] * count  # when each host's channel last ceased to be idle for DIFS
         self._sent = [0.0] * count  # s
         self.busy_time = BusyTime(count)
+        self.resets_nav = True
 
     def senses(self, host: int, now: float) -> bool:
         return self._busy_since[host] + self._slot - ROUNDING <= now < self._on_air[host].end + self._difs - ROUNDING
@@ -71,9 +77,8 @@ class DiskChannel(Channel):
     def unicast_rate(self, sender: int, receiver: int, failures: int, now: float) -> float:
         return self._data_rate
 
-    def start(self, transmission: Transmission, airtime: float) -> None:
+    def start(self, transmission: Transmission, now: float, airtime: float) -> None:
         sender = transmission.frame.sender
-        now = transmission.start
         end = transmission.end
         self._sent[sender] += end - now
         hosts = [sender, *transmission.receivers]

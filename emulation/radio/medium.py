@@ -2,24 +2,26 @@
 
 A frame occupies the channel around its sender for its airtime. A sender waits until the channel is idle and then backs
 off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go out once at the base
-rate, and unicasts with acknowledgement and retries. A `Channel` decides who senses a frame and who can decode it.
+rate, and unicasts with acknowledgement and retries, long ones after a handshake. A `Channel` decides who senses a frame
+and who can decode it.
 
 The medium has no clock of its own. A `Scheduler` drives it, in virtual or in real time.
 """
 
-from collections import deque
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Protocol
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.backoff import ROUNDING, Backoff
 from roamcast.emulation.radio.channel import Channel, DiskChannel
-from roamcast.emulation.radio.frame import Frame, Transmission
+from roamcast.emulation.radio.frame import Capture, Frame, Transmission
+from roamcast.emulation.radio.handshake import Handshakes
 from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import Locator, LogDistance, UnitDisk
 from roamcast.emulation.radio.sinr import SinrChannel
 from roamcast.emulation.radio.threshold import ThresholdChannel
+from roamcast.emulation.radio.transmitter import Transmitter
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
 from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES
@@ -27,34 +29,10 @@ from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDisk
 
 CONGESTED_WAIT = 0.05  # s in the queue, from which a host is recorded as congested
 
-
-class Capture(Protocol):
-    """A recorder of the frames that each radio sends and receives."""
-
-    def sent(self, frame: Frame, time: float) -> None: ...
-    def received(self, frame: Frame, hosts: list[int], time: float) -> None: ...
-
-
 type Deliver = Callable[[int, Frame], None]  # the receiver and the frame
 type Tried = Callable[[Transmission, Sequence[int]], None]  # a finished attempt, and the hosts reached
 type Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
 type Dropped = Callable[[Frame, str], None]  # a frame that its queue has lost, and "overflow" or "host_down"
-
-
-class _Radio:
-    """The transmitter of one host: the current frame, the queue and the back-off state."""
-
-    __slots__ = ("backoff", "frame", "host", "leaving", "generation", "on", "sent", "waiting")
-
-    def __init__(self, host: int, backoff: Backoff) -> None:
-        self.host = host
-        self.frame: Frame | None = None
-        self.waiting: deque[Frame] = deque()
-        self.backoff = backoff
-        self.on = True
-        self.sent = 0.0  # s of frames and acknowledgements, in the whole run
-        self.leaving = False  # switches off once the queue is empty
-        self.generation = 0  # incremented on switch-off, which cancels pending actions
 
 
 class Medium:
@@ -115,7 +93,7 @@ class Medium:
         self._propagation = propagation_of(radio, movement, seed, overrides)
         self._keys = [keyed_random.key(seed, "radio", host) for host in range(count)]
         self._backoffs: dict[int, Backoff] = {}  # the running counters, by host
-        self._radios = [_Radio(host, Backoff(phy)) for host in range(count)]
+        self._radios = [Transmitter(host, Backoff(phy)) for host in range(count)]
         self._total_wait = 0.0  # s; this and the next two are since the last record
         self._longest_waits = [0.0] * count  # s
         self._longest_queue = 0
@@ -145,6 +123,13 @@ class Medium:
                 self._channel = ThresholdChannel(radio, self._propagation, self.neighborhood, self._backoffs, seed)
         else:
             self._channel = DiskChannel(radio, self.neighborhood, self._backoffs)
+        self._handshakes = Handshakes(
+            scheduler, radio, self._channel, self.neighborhood, self._radios, self._backoffs, self._is_lost, capture
+        )
+        self._nav = self._handshakes.nav
+        self._rts_threshold = math.inf
+        if radio.rts_threshold is not None and radio.carrier_sense:  # without it, hosts share no channel to reserve
+            self._rts_threshold = radio.rts_threshold
         for host in off:
             self._radios[host].on = False
             self._channel.busy_time.switch_off(host, 0.0)
@@ -162,7 +147,7 @@ class Medium:
         now = frame.queued = self._now()
         if radio.frame is None:
             radio.frame = frame
-            if self._channel.senses(radio.host, now):
+            if self._channel.senses(radio.host, now) or now < self._nav[radio.host] + self._difs - ROUNDING:
                 self._back_off(radio, frame)
             else:
                 self._send(radio, frame, now)
@@ -199,6 +184,7 @@ class Medium:
         radio.frame = None
         radio.waiting.clear()
         self._backoffs.pop(host, None)
+        self._handshakes.forget(host)
         self._channel.busy_time.switch_off(host, self._now())
         self.neighborhood.down(host)
         for frame in lost:
@@ -249,20 +235,21 @@ class Medium:
         """Record the counts and the load since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
-        if self._now() != self._reported or airtime or any(counts.values()):  # avoids a duplicate record
+        handshake_airtime, self._handshakes.airtime = self._handshakes.airtime, 0.0
+        if self._now() != self._reported or airtime or handshake_airtime or any(counts.values()):  # no duplicate
             busy_time, on_time = self._channel.busy_time.take(self._now())
             self._record(
                 "radio_traffic",
                 **counts,
                 airtime=round(airtime, 6),
                 retry_airtime=round(self._retry_airtime, 6),
-                ack_airtime=round(self._acks * self._ack_airtime, 6),
+                ack_airtime=round(self._acks * self._ack_airtime + handshake_airtime, 6),
                 busy_time=round(busy_time, 6),
                 on_time=round(on_time, 6),
             )
             self._retry_airtime = 0.0
             self._acks = 0
-        if airtime and (elapsed := self._now() - (self._reported or 0.0)) > 0:
+        if (airtime or handshake_airtime) and (elapsed := self._now() - (self._reported or 0.0)) > 0:
             self._record_load(elapsed, counts["broadcasts"] + counts["unicasts"])
         self._reported = self._now()
         for host, frames in self._overflowed.items():
@@ -285,15 +272,16 @@ class Medium:
         self._longest_queue = max(len(radio.waiting) for radio in self._radios)
 
     # ---- access to the channel -----------------------------------------------------------------
-    def _back_off(self, radio: _Radio, frame: Frame) -> None:
+    def _back_off(self, radio: Transmitter, frame: Frame) -> None:
         """Draw a number of slots, which count once the channel has been idle for DIFS."""
-        count_from = max(self._now(), self._channel.busy_until(radio.host) + self._difs)
+        busy_until = max(self._channel.busy_until(radio.host), self._nav[radio.host])
+        count_from = max(self._now(), busy_until + self._difs)
         draw = keyed_random.uniform(self._keys[radio.host], int(count_from * 1e9))
         backoff = self._backoffs[radio.host] = radio.backoff
         backoff.start(count_from, int(draw * self._windows[frame.tries]))
         self._call_at(backoff.end, partial(self._attempt, radio, frame, radio.generation))
 
-    def _attempt(self, radio: _Radio, frame: Frame, generation: int) -> None:
+    def _attempt(self, radio: Transmitter, frame: Frame, generation: int) -> None:
         """Send if the back-off has run out; keep waiting if other frames have frozen it."""
         if radio.generation != generation:
             return  # the radio was switched off in the meantime
@@ -310,7 +298,7 @@ class Medium:
         self._send(radio, frame, now)
 
     # ---- on the air ----------------------------------------------------------------------------
-    def _send(self, radio: _Radio, frame: Frame, now: float) -> None:
+    def _send(self, radio: Transmitter, frame: Frame, now: float) -> None:
         host = radio.host
         to = frame.destination
         size = len(frame.payload)
@@ -319,26 +307,37 @@ class Medium:
         elif to is None:
             rate = self._base_rate
         else:
-            rate = self._channel.unicast_rate(host, to, frame.tries, now)
+            rate = self._channel.unicast_rate(host, to, frame.tries - frame.unanswered, now)
         frame.bitrate = rate
         frame.tries += 1
         airtime = self._airtimes.get((rate, size))
         if airtime is None:
             airtime = self._airtimes[rate, size] = self._phy.frame_time(self._overhead + size, rate)
-        self.airtime += airtime
-        radio.sent += airtime
-        if frame.tries > 1:
-            self._retry_airtime += airtime
         if to is None:
             self.counts["broadcasts"] += 1
-            end = now + airtime
         else:
             self.counts["unicasts" if frame.tries == 1 else "retries"] += 1
-            end = now + airtime + self._ack  # the neighbors' network allocation vector covers both
         if self._capture is not None and frame.tries == 1:
             self._capture.sent(frame, now)
-        transmission = Transmission(frame, now, end, self.neighborhood.of[host])
-        self._channel.start(transmission, airtime)
+        if to is None or self._overhead + size <= self._rts_threshold:
+            self._put_on_air(radio, frame, now, now, airtime)
+            return
+        data_start = now + self._handshakes.duration
+        attempt = Transmission(frame, now, data_start + airtime + self._ack, self.neighborhood.of[host])
+        cleared = partial(self._put_on_air, radio, frame, now, data_start, airtime)
+        self._handshakes.begin(attempt, to, cleared, partial(self._end_unanswered, radio, attempt, to))
+
+    def _put_on_air(self, radio: Transmitter, frame: Frame, attempt_start: float, now: float, airtime: float) -> None:
+        to = frame.destination
+        self.airtime += airtime
+        radio.sent += airtime
+        if frame.tries - frame.unanswered > 1:
+            self._retry_airtime += airtime
+        end = now + airtime
+        if to is not None:
+            end += self._ack  # the neighbors' network allocation vector covers both
+        transmission = Transmission(frame, attempt_start, end, self.neighborhood.of[radio.host])
+        self._channel.start(transmission, now, airtime)
         self._call_at(
             now + airtime,
             partial(self._end_broadcast, radio, radio.generation, transmission)
@@ -346,7 +345,7 @@ class Medium:
             else partial(self._end_unicast, radio, radio.generation, transmission, to),
         )
 
-    def _end_broadcast(self, radio: _Radio, generation: int, transmission: Transmission) -> None:
+    def _end_broadcast(self, radio: Transmitter, generation: int, transmission: Transmission) -> None:
         if radio.generation != generation:
             return  # the sender went down during the frame
         reached = self._channel.finish(transmission)
@@ -365,7 +364,7 @@ class Medium:
         if arrived:
             self._schedule_delivery(transmission.frame, arrived)
 
-    def _end_unicast(self, radio: _Radio, generation: int, transmission: Transmission, to: int) -> None:
+    def _end_unicast(self, radio: Transmitter, generation: int, transmission: Transmission, to: int) -> None:
         if radio.generation != generation:
             return
         frame = transmission.frame
@@ -380,8 +379,22 @@ class Medium:
         frame.acknowledged = (
             arrived
             and self._channel.acknowledge(transmission, to)
-            and (self._lossless or not self._is_lost(to, frame.sender, transmission.end))
+            and not self._is_lost(to, frame.sender, transmission.end)
         )
+        self._end_attempt(radio, transmission, to, arrived)
+
+    def _end_unanswered(self, radio: Transmitter, attempt: Transmission, to: int) -> None:
+        attempt.frame.unanswered += 1
+        attempt.end = self._now()
+        if attempt.collided is not None:
+            self.counts["collided"] += 1
+        else:
+            self.counts["lost"] += to in attempt.receivers
+        self._end_attempt(radio, attempt, to, arrived=False)
+
+    def _end_attempt(self, radio: Transmitter, transmission: Transmission, to: int, arrived: bool) -> None:
+        """Retry a unicast or finish with it, and hand it up if it has arrived for the first time."""
+        frame = transmission.frame
         done = frame.acknowledged or frame.tries >= (len(frame.rates) or self._max_tries)
         if done:
             self.counts["gave_up"] += not frame.acknowledged
@@ -398,7 +411,7 @@ class Medium:
             frame.arrived = True
             self._schedule_delivery(frame, [to])
 
-    def _dequeue(self, radio: _Radio) -> None:
+    def _dequeue(self, radio: Transmitter) -> None:
         """Take the next queued frame, which always backs off."""
         radio.frame = None
         if radio.waiting:
@@ -429,13 +442,15 @@ class Medium:
         if transmission.collided is not None and host in transmission.collided:
             self.counts["collided"] += 1
             return False
-        if not self._lossless and self._is_lost(transmission.frame.sender, host, transmission.start):
+        if self._is_lost(transmission.frame.sender, host, transmission.start):
             self.counts["lost"] += 1
             return False
         return True
 
     def _is_lost(self, sender: int, receiver: int, time: float) -> bool:
         """Draw whether `radio.loss` or the link table drops a frame sent at `time`."""
+        if self._lossless:
+            return False
         probability = 1.0 - self.neighborhood.loss(sender, receiver)
         if probability >= 1.0:
             return False

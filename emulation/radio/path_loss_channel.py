@@ -69,7 +69,7 @@ class PathLossChannel(Channel):
         self._margin = linear(RATE_MARGIN * propagation.fading.deviation)
         self._keys = [keyed_random.key(seed, "fading", host) for host in range(count)]
         self._gains = _fading_gains(propagation.fading.quantile, seed, count)
-        self._latest: dict[int, Signal] = {}  # each sender's latest data frame
+        self._latest: dict[int, Signal] = {}  # each sender's latest frame, other than an acknowledgement
         self._silence = Signal(-1, -1.0, -1.0, -1.0, count)
         self._locked = [self._silence] * count  # the signal to which each host last synchronized
         self._busy_since = [-1.0] * count
@@ -91,9 +91,8 @@ class PathLossChannel(Channel):
         fastest = max([k for k, rate in enumerate(self._rates) if self._unicast_sinr[rate] <= snr], default=0)
         return self._rates[max(0, fastest - failures // TRIES_PER_RATE)]
 
-    def start(self, transmission: Transmission, airtime: float) -> None:
+    def start(self, transmission: Transmission, now: float, airtime: float) -> None:
         frame = transmission.frame
-        now = transmission.start
         if frame.rates:
             sinr = linear(self._phy.min_sinr(frame.bitrate))
         elif frame.destination is None:

@@ -34,6 +34,7 @@ class SinrChannel(PathLossChannel):
         super().__init__(radio, propagation, neighborhood, backoffs, seed)
         self._carrier_sense = radio.carrier_sense
         self._signals: list[Signal] = []  # on the air
+        self.resets_nav = True
 
     def _receives(self, host: int, signal: Signal, sinr: float) -> bool:
         """Return whether the host is synchronized to the signal, with an SINR of at least `sinr` (a ratio) so far."""

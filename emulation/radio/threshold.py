@@ -35,6 +35,13 @@ class ThresholdChannel(PathLossChannel):
         # The extended interframe space (s) leaves room for the acknowledgement of a frame that a host cannot decode.
         # The standard waits for it in place of DIFS, and ns-2 in addition.
         self._eifs = radio.phy.ack_time(radio.base_rate) + radio.phy.difs
+        self.resets_nav = False
+
+    def prevents_cts(self, host: int, now: float) -> int | None:
+        """Unlike the standard, ns-2 answers only on an idle channel."""
+        if self._busy_until[host] <= now + ROUNDING:
+            return None
+        return self._interferer(host, self._locked[host])
 
     def _receives(self, host: int, signal: Signal, sinr: float) -> bool:
         return host in signal.peaks

@@ -34,6 +34,8 @@ IP_BYTES = 20
 UDP_BYTES = 8
 OVERHEAD_BYTES = MAC_BYTES + LLC_BYTES + IP_BYTES + UDP_BYTES  # per datagram
 ACK_BYTES = 14  # of the MAC's acknowledgement
+RTS_BYTES = 20
+CTS_BYTES = 14
 
 # dB of SINR at which half of the frames of 1,000 bytes arrive, by rate. The OFDM values follow from the NIST model (Pei
 # and Henderson, "Validation of OFDM error rate model in ns-3", 2010), rounded up to 0.5 dB. The others are estimates.

@@ -41,7 +41,7 @@ SCENARIO_CODES: dict[str, str] = {
     "mobility-model": "A parameter keeps the mobility model from behaving as the model is defined.",
     "isolated-hosts": "Hosts are never, or almost never, in range of another host.",
     "unlisted-links": "Hosts without a row in a measured link table are linked by the radio model.",
-    "unusable-radio": "The radio loses or delays frames so much that almost nothing is delivered.",
+    "unusable-radio": "The radio loses or delays so many frames that links are of little use.",
     "node-setting": "A value in [node] keeps a protocol from working.",
     "ideal-locations": "A part asks the world for other hosts' positions, which costs it nothing and never errs.",
     "ineffective-fault": "A fault affects no running host or no existing link.",

@@ -40,6 +40,7 @@ CONDITIONS: dict[str, Values] = {
     "large-events": {"workload": WORKLOAD | {"payload": 5000}},
     "fading": {"radio": {"model": "log_distance", "range": 150}},
     "overload": {"radio": {"standard": "802.11b"}, "workload": WORKLOAD | {"publish_interval": 1, "payload": 1000}},
+    "rts": {"radio": {"range": 150, "loss": 0.03, "rts_threshold": 100}},
     "crowd": {"hosts": {"count": 20}},
     "sparse": {"mobility": MOBILITY | {"area": [600, 600]}},
 }

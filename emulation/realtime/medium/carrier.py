@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from roamcast.emulation.radio.energy import EnergyMeter
-from roamcast.emulation.radio.frame import Frame
-from roamcast.emulation.radio.medium import Capture, Medium
+from roamcast.emulation.radio.frame import Capture, Frame
+from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.realtime import probe, virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
-from roamcast.emulation.radio.frame import Frame
+from roamcast.emulation.radio.frame import Frame, HandshakeFrame
 from roamcast.emulation.realtime.medium.carrier import Power
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.hwsim import frames
@@ -49,9 +49,24 @@ class AirCaptures:
                 header = radiotap.header(rate, frame.frequency, frame.signal(host, self._power))
                 self._air.note(self._positions[host], time, header + frame.payload)
 
+    def handshake(self, frame: HandshakeFrame, hosts: list[int], time: float) -> None:
+        unicast = frame.unicast
+        assert isinstance(unicast, RadioFrame)
+        encode = frames.rts if frame.sender == unicast.sender else frames.cts
+        data = encode(unicast.payload, frame.duration)
+        rate = frames.attempt_at(frame.bitrate, unicast.frequency).captured
+        if frame.sender in self._positions:
+            header = radiotap.sent_header(rate, unicast.frequency, retries=0, failed=False)
+            self._air.note(self._positions[frame.sender], time, header + data)
+        for host in hosts:
+            if host in self._positions:
+                header = radiotap.header(rate, unicast.frequency, round(self._power(frame.sender, host)))
+                self._air.note(self._positions[host], time, header + data)
+
     def _capture_sent(self, frame: Frame, time: float, failed: bool) -> None:
         assert isinstance(frame, RadioFrame)
-        header = radiotap.sent_header(frame.attempt.captured, frame.frequency, frame.tries - 1, failed)
+        repeats = max(frame.tries - frame.unanswered - 1, 0)  # each RTS is a frame of its own in the capture
+        header = radiotap.sent_header(frame.attempt.captured, frame.frequency, repeats, failed)
         self._air.note(self._positions[frame.sender], time, header + frame.payload)
 
 

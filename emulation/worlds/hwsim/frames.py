@@ -3,6 +3,7 @@
 HWSIM_CMD_FRAME carries a transmitted or received frame. HWSIM_CMD_TX_INFO_FRAME carries a transmission status.
 """
 
+import math
 import struct
 import sys
 from collections import Counter
@@ -36,6 +37,8 @@ MAX_TRIES = 64  # more than Linux asks for
 BSSID = bytes.fromhex("02726f616d63")  # a fixed BSSID lets radios join without scanning
 DATA_FRAME = 0x08  # first byte of a plain data frame in ad hoc mode
 HEADER_BYTES = 24  # bytes of its header
+RTS_FRAME, CTS_FRAME = 0xB4, 0xC4  # first bytes
+MAX_DURATION = 32767  # µs that a frame can reserve
 TYPE = 0x0C  # the bits of the first byte that are 0 in a management frame
 SNAP = bytes.fromhex("aaaa03000000")  # the LLC/SNAP header before the EtherType
 CHECK_BYTES = 4  # of the frame check sequence, which is on the air and not in the data
@@ -163,6 +166,21 @@ def to_ethernet(data: bytes) -> bytes | None:
     if data[0] & 0x4C != DATA_FRAME or data[1] & 3 or data[body : body + len(SNAP)] != SNAP:
         return None
     return data[4:16] + data[body + len(SNAP) :]
+
+
+def rts(unicast: bytes, duration: float) -> bytes:
+    """Return the RTS that reserves `duration` (s) for an 802.11 frame. It has that frame's receiver and transmitter."""
+    return _control_header(RTS_FRAME, duration) + unicast[4:16]
+
+
+def cts(unicast: bytes, duration: float) -> bytes:
+    """Return the CTS that reserves `duration` (s) for an 802.11 frame. It goes to that frame's transmitter."""
+    return _control_header(CTS_FRAME, duration) + unicast[10:16]
+
+
+def _control_header(kind: int, duration: float) -> bytes:
+    microseconds = math.ceil(round(duration * 1e6, 2))
+    return struct.pack("<HH", kind, min(microseconds, MAX_DURATION))
 
 
 def content(data: bytes, rate: int, frequency: int) -> bytes:

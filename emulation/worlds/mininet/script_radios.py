@@ -138,6 +138,7 @@ def _layout(plan: Plan, survey: Survey, signals: Signals, off: Sequence[int]) ->
         shadowing=0.0,
         fading=signals.fading,
         retries=frames.MAX_TRIES,
+        rts_threshold=plan.scenario.radio.rts_threshold,
         queue=plan.scenario.radio.queue,
         carrier_sense=plan.scenario.radio.carrier_sense,
     )

@@ -9,8 +9,8 @@ from functools import partial
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.radio.frame import Frame
-from roamcast.emulation.radio.medium import Capture, Medium
+from roamcast.emulation.radio.frame import Capture, Frame
+from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.emulation.workload import positions
 from roamcast.emulation.worlds.sim.transmission_recorder import TransmissionRecorder

@@ -10,7 +10,7 @@ from roamcast import mobility
 from roamcast.emulation import roaming_clients
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.radio.energy import EnergyMeter
-from roamcast.emulation.radio.medium import Capture
+from roamcast.emulation.radio.frame import Capture
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.root_outages import RootOutages
 from roamcast.emulation.rundir import RunDirectory

@@ -17,10 +17,11 @@ PAYLOAD = bytes(1000)
 class Network(Air):
     """Stationary hosts on the unit disk, or with `shadowing` (dB) on the log-distance radio."""
 
-    def __init__(self, points, seed, received, done=None, shadowing=None, mbit=6) -> None:
+    def __init__(self, points, seed, received, done=None, shadowing=None, mbit=6, rts=None) -> None:
         self._received = received
         log = {"model": "log_distance", "shadowing": shadowing, "coherence": 1e6, "adaptive_rate": False}
-        super().__init__(standing(*points), seed, done=done, data_rate=mbit * 1e6, **({} if shadowing is None else log))
+        radio = {"data_rate": mbit * 1e6, "rts_threshold": rts} | ({} if shadowing is None else log)
+        super().__init__(standing(*points), seed, done=done, **radio)
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         self._received(receiver, frame)
@@ -48,16 +49,21 @@ def throughput(points, next_hop: dict[int, int], seconds: float, seed: int, **ra
     return sum(time >= START for time in arrivals) / seconds
 
 
-def cell(senders: int, **common) -> float:
-    return throughput([(0, 0)] * (senders + 1), dict.fromkeys(range(senders), senders), **common)
+# These experiments take another simulator's `throughput` too.
+def cell(senders: int, simulate=throughput, **common) -> float:
+    return simulate([(0, 0)] * (senders + 1), dict.fromkeys(range(senders), senders), **common)
 
 
-def chain(hops: int, distance: float, **common) -> float:
-    return throughput([(k * distance, 0) for k in range(hops + 1)], {k: k + 1 for k in range(hops)}, **common)
+def chain(hops: int, distance: float, simulate=throughput, **common) -> float:
+    return simulate([(k * distance, 0) for k in range(hops + 1)], {k: k + 1 for k in range(hops)}, **common)
 
 
-def pairs(distance: float, **common) -> float:
-    return throughput([(0, 0), (distance, 0), (0, 20), (distance, 20)], {0: 2, 1: 3}, **common)
+def pairs(distance: float, simulate=throughput, **common) -> float:
+    return simulate([(0, 0), (distance, 0), (0, 20), (distance, 20)], {0: 2, 1: 3}, **common)
+
+
+def hidden_senders(distance: float, simulate=throughput, **common) -> float:
+    return simulate([(-distance, 0), (distance, 0), (0, 0)], {0: 2, 1: 2}, **common)
 
 
 def hidden(sender: float, interferer: float, rate: float, seconds: float, seed: int, **radio) -> float:
@@ -97,7 +103,7 @@ def flood(side: int, distance: float, size: int, rate: float, seconds: float, se
     return 100 * (len(seen) - floods) / (floods * (side**2 - 1))
 
 
-RELATIVE_TOLERANCE = {cell: 0.05, pairs: 0.05, chain: 0.15}
+RELATIVE_TOLERANCE = {cell: 0.05, pairs: 0.05, hidden_senders: 0.05, chain: 0.15}
 POINTS_TOLERANCE = {hidden: 4.0, flood: 8.0}
 
 
@@ -154,4 +160,12 @@ ROWS = [
     _row(1246, pairs, distance=600, shadowing=4, seconds=2),
     _row(8, chain, hops=1, distance=150, mbit=24, shadowing=0, seconds=20),  # ns-3 ran for 2 s, which is 16 frames
     _row(94.8, flood, side=5, distance=120, size=900, rate=50, shadowing=4, seconds=2),
+    # These are from `bench_ns3.py --rerun`.
+    _row(582, cell, senders=2, rts=0, seconds=2),
+    _row(583, cell, senders=10, rts=0, seconds=2),
+    _row(575, cell, senders=50, rts=0, seconds=1),
+    _row(568, hidden_senders, distance=120, rts=0, seconds=4),
+    _row(88, chain, hops=7, distance=120, rts=0, seconds=4),
+    _row(459, hidden_senders, distance=150, rts=0, shadowing=0, seconds=4),
+    _row(82, chain, hops=7, distance=120, rts=0, shadowing=0, seconds=4),
 ]

@@ -64,6 +64,13 @@ class AnyRadio(Section):
         "802.11a", description="sets the timing, and the defaults of the rates, reference_loss and sensitivity"
     )
     retries: int = Field(7, ge=0, le=100, description="retries of a unicast that is not acknowledged")
+    rts_threshold: int | None = Field(
+        None,
+        ge=0,
+        le=65535,
+        description="bytes: a longer unicast frame begins with [RTS and CTS](../concepts/radio.md#rts-and-cts); "
+        "0 is all of them, and by default none does",
+    )
     queue: int = Field(64, ge=1, le=100_000, description="frames that may wait at a radio; more are dropped")
     loss: Share = Field(0.0, description="share of frames lost in addition to propagation")
     carrier_sense: bool = Field(True, description="one transmission at a time around a sender; overlaps collide")

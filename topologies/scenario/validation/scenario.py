@@ -10,7 +10,7 @@ from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.scenario.errors import Finding, format_problem, show
 from roamcast.topologies.scenario.inputs.error import InputError
-from roamcast.topologies.scenario.lint.radio import half_range
+from roamcast.topologies.scenario.lint.radio import half_range, unicast_shortfall
 from roamcast.topologies.scenario.scenario import Scenario
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Trace
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio
@@ -132,6 +132,17 @@ def _check_carrier_sense_range(scenario: Scenario) -> Iterator[Finding]:
         yield "radio.carrier_sense_range", found, "use at least that distance; ns-2 has 2.2 times as much"
 
 
+def _check_stated_range(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse a radio whose unicasts fall short of its `range` or `sensitivity`. Without these keys, lint warns."""
+    radio = scenario.radio
+    if not isinstance(radio, LogDistanceRadio) or scenario.generated:  # a stored run can be repeated as it was
+        return
+    is_stated = radio.range is not None or radio.sensitivity != radio.phy.sensitivity
+    if is_stated and (shortfall := unicast_shortfall(radio)):
+        found, remedy = shortfall
+        yield "radio.data_rate", f"that {found}", remedy
+
+
 def _check_link_table(scenario: Scenario, table: LinkTable) -> Iterator[Finding]:
     if table.has_path_loss and scenario.radio.model == "unit_disk":
         hint = (
@@ -167,6 +178,7 @@ _CHECKS = (  # each check with the tables that it reads
     (mobility.check, {"mobility", "hosts", "groups", "run"}),
     (_check_radio, {"radio", "hosts"}),
     (_check_carrier_sense_range, {"radio"}),
+    (_check_stated_range, {"radio"}),
     (node.check, {"node", "radio"}),
     (node.check_overrides, {"node", "hosts", "groups"}),
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),

@@ -2,10 +2,12 @@
 
 import pytest
 
+from roamcast.analysis.captures.reduction import reduce_frames
 from roamcast.emulation.worlds.hwsim import frames
 from roamcast.emulation.worlds.hwsim.captures import AirCaptures, RadioCaptures
 from roamcast.emulation.worlds.hwsim.radio_frame import RadioFrame
 from tests.analysis.support.captures import SECOND, decode_file, ethernet, hello
+from tests.support.medium.air import Air, line
 
 
 @pytest.mark.parametrize("acknowledged", [True, False])
@@ -47,3 +49,26 @@ def test_only_the_listed_hosts_get_air_captures_with_each_frames_channel_and_lat
         file.flush()
     found = {path.name: decode_file(path).select(["rate", "retries"]).to_pylist() for path in tmp_path.iterdir()}
     assert found == {"1.air.pcap": [{"rate": 2e6, "retries": None}], "3.air.pcap": [{"rate": 2e6, "retries": 1}]}
+
+
+def test_a_handshake_is_in_the_air_captures_of_its_sender_and_its_hearers(tmp_path):
+    captures = RadioCaptures(tmp_path, 3, lambda sender, receiver: -50.0 - sender, None)
+    captures.begin(SECOND)
+    air = Air(line(3), capture=captures, done=lambda frame: captures.done(frame, air.clock.now()), rts_threshold=0)
+    air.medium.host_down(1)  # so that the first RTS is not answered
+    air.medium.queue(RadioFrame(0, 1, frames.from_ethernet(ethernet(0, hello(0, 1), to=1)), 5180))
+    air.clock.call_at(100e-6, lambda: air.medium.host_up(1))
+    air.run()
+    for file in captures.files():
+        file.flush()
+
+    def captured(name, *columns):
+        return [tuple(row.values()) for row in decode_file(tmp_path / f"{name}.pcap").select(columns).to_pylist()]
+
+    [(sender, receiver)] = captured(0, "station", "target")
+    rts, cts, data = ("rts", receiver, 6e6), ("cts", sender, 6e6), ("data", receiver, 24e6)
+    assert captured("0.air", "kind", "target", "rate") == [rts, rts, cts, data]
+    assert captured("0.air", "retries", "signal") == [(0, None), (0, None), (None, -51), (0, None)]
+    assert captured("1.air", "kind", "target", "rate") == [rts, cts, data]
+    assert captured("2.air", "kind", "target", "rate") == [cts]
+    assert reduce_frames(decode_file(tmp_path / "0.air.pcap"))["rates"]["rate"].to_pylist() == [24e6]
