@@ -57,7 +57,9 @@ def simulate(scenario: topologies.Scenario) -> Digests:
     recorders = SimpleNamespace(
         world_records=lambda: partial(record, -1), node_records=lambda node: partial(record, node), flush=lambda: None
     )
-    captures = SimpleNamespace(sent=lambda frame, time: add("datagrams", frame.payload), received=lambda *_: None)
+    captures = SimpleNamespace(
+        sent=lambda frame, time: add("datagrams", frame.payload), received=lambda *_: None, handshake=lambda *_: None
+    )
     simulation = ScenarioSimulation(scenario, scenario.movement(), recorders, clock, captures=captures)
     clock.run(scenario.run.duration)
     simulation.flush_records()
