@@ -40,6 +40,9 @@ PROTOCOLS = {
     "semi_probabilistic": LineStyle("#65a30d", "X", DASHES[4]),
     "aodv": LineStyle("#e11d48", "d", DASHES[3]),
     "olsr": LineStyle("#a16207", "p", DASHES[2]),
+    "dsdv": LineStyle("#7c3aed", "v", DASHES[4]),
+    "dsr": LineStyle("#be185d", "*", DASHES[5]),
+    "gpsr": LineStyle("#475569", "H", DASHES[7]),
     "odmrp": LineStyle("#0f766e", "h", DASHES[6]),
 }
 # For the other protocols, and for further variants of one.

@@ -79,7 +79,7 @@ INHERITED = {"Client": [BaseClient], "MeshStrategy": [MeshForwarding]}
 # The section of RoamingClient names these inherited methods without repeating their descriptions.
 ROAMING_METHODS = ("subscribe", "unsubscribe", "publish", "set_position", "receive", "confirm", "lag")
 # Users get instances of these classes from Roamcast.
-NOT_CONSTRUCTED = {"Results", "MeshStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
+NOT_CONSTRUCTED = {"Results", "MeshStrategy", "UnicastStrategy", "SubscriptionStrategy", "Subscribers", "Adapter"}
 NOT_CONSTRUCTED |= {"Search", "RouteRequest", "Move"}
 # The members of these repeat those of Client or Part, or are internal.
 WITHOUT_MEMBERS = {"AsyncClient", "BaseStrategy", "NodeConfig", "ScenarioError"}
@@ -441,8 +441,8 @@ GENERATORS = {
     ],
     "strategy-classes": lambda: _api(
         "roamcast.node.strategies.strategy",
-        *("BaseStrategy", "MeshStrategy", "SubscriptionStrategy", "Event", "SendFailure", "Subscribers", "BoundedDict"),
-        "select_relays",
+        *("BaseStrategy", "MeshStrategy", "UnicastStrategy", "SubscriptionStrategy", "Event", "DataPacket"),
+        *("SendFailure", "Subscribers", "BoundedDict", "select_relays"),
     ),
     "part-class": lambda: _api("roamcast.node.parts", "Part"),
     "repair-classes": lambda: _api(

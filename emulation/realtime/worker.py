@@ -22,6 +22,7 @@ from typing import Any
 
 import trio
 
+from roamcast.emulation import central_broker
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.client import Client
 from roamcast.emulation.realtime.fidelity import SETUP_CPU
@@ -66,7 +67,8 @@ class _Worker:
         self._namespaces = namespaces
         self._exits = exits
         self._supervisor = supervisor
-        self._configs = {host: NodeConfig(**values) for host, values in plan.scenario.node_settings(namespaces).items()}
+        settings = central_broker.node_settings(plan.scenario, plan.movement, namespaces)
+        self._configs = {host: NodeConfig(**values) for host, values in settings.items()}
         downtime = plan.churn.down()
         self._clients = {host: Client(plan, host, downtime) for host in namespaces}
         self._nodes: dict[int, Node] = {}  # by host, until they are closed

@@ -1,13 +1,14 @@
 """Finds a delivery that the workload expects, and that the strategy says it cannot make."""
 
 from collections import defaultdict
+from collections.abc import Iterator
 from itertools import groupby, islice
 from operator import itemgetter
 from types import SimpleNamespace
 
 from roamcast.emulation.workload import flows, plan
 from roamcast.node.config import NodeConfig, implementations
-from roamcast.node.filters import Filter, parse
+from roamcast.node.filters import Attributes, Filter, parse
 from roamcast.node.strategies.strategy import MeshStrategy
 from roamcast.topologies import Scenario
 
@@ -22,6 +23,16 @@ def first_problem(scenario: Scenario) -> str | None:
     if check is None or check.__func__ is MeshStrategy.why_undeliverable.__func__:  # type: ignore[attr-defined]
         return None
     parameters = SimpleNamespace(**NodeConfig(**scenario.node.model_dump()).settings())
+    for source, attributes, host, wanted in expected_deliveries(scenario):
+        node = None if host in scenario.workload.roam else host
+        if reason := check(attributes, node, wanted, parameters):
+            found = f"an event for {scenario.naming.describe(host)}, which subscribes to `{wanted}`"
+            return f'{source}: found {found}, with node.strategy = "{scenario.node.strategy}"; {reason}'
+    return None
+
+
+def expected_deliveries(scenario: Scenario) -> Iterator[tuple[str, Attributes, int, Filter]]:
+    """Yield each distinct event's table and attributes, with each other host that may want it, and its filter."""
     subscribers = _subscribers(scenario)
     checked = set()
     for source, events in groupby(plan.all_events(scenario), itemgetter(0)):
@@ -31,14 +42,10 @@ def first_problem(scenario: Scenario) -> str | None:
                 continue
             checked.add(key)
             if len(checked) * len(subscribers) > MAX_COMPARISONS:
-                return None
+                return
             for wanted in (wanted for wanted in subscribers if wanted.matches(event.attributes)):
                 for host in sorted(subscribers[wanted] - {publisher}):
-                    node = None if host in scenario.workload.roam else host
-                    if reason := check(event.attributes, node, wanted, parameters):
-                        found = f"an event for {scenario.naming.describe(host)}, which subscribes to `{wanted}`"
-                        return f'{source}: found {found}, with node.strategy = "{scenario.node.strategy}"; {reason}'
-    return None
+                    yield source, event.attributes, host, wanted
 
 
 def _subscribers(scenario: Scenario) -> dict[Filter, set[int]]:

@@ -29,7 +29,7 @@ from roamcast.node.schema import encryption
 from roamcast.node.schema.config import builtin_keys, keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError, describe_error
 from roamcast.node.storage.memory import Disk, MemoryStorage
-from roamcast.node.strategies.strategy import BaseStrategy, MeshStrategy, SubscriptionStrategy
+from roamcast.node.strategies.strategy import BaseStrategy, MeshStrategy, SubscriptionStrategy, UnicastStrategy
 from roamcast.node.types import Address, NodeId
 
 
@@ -53,7 +53,7 @@ def _plain_kind(interface: type[Part], module: str) -> _Kind:
 _KINDS = {
     "strategy": _Kind(
         Strategy,
-        "MeshStrategy or SubscriptionStrategy, in roamcast.node.strategies.strategy",
+        "MeshStrategy, UnicastStrategy or SubscriptionStrategy, in roamcast.node.strategies.strategy",
         "on_start",
         "write `def on_start(self):` instead, and read settings from self.parameters",
         determinism.Services(random="self.random", clock="self"),
@@ -118,7 +118,7 @@ def _mistakes(key: str, plugin: Plugin) -> list[Mistake]:
     if needs_base and not issubclass(cls, SubscriptionForwarding):
         message = f'{cls.__name__} supplies "{min(needs_base)}", so it must derive from SubscriptionStrategy'
         return [source.mistake_in("", message)]
-    bases = (MeshStrategy, SubscriptionStrategy, TreeStrategy, kind.interface)
+    bases = (MeshStrategy, UnicastStrategy, SubscriptionStrategy, TreeStrategy, kind.interface)
     interfaces: list[type] = [next(base for base in bases if issubclass(cls, base))]
     if issubclass(cls, Part) and not issubclass(interfaces[0], Part):
         interfaces.append(Part)

@@ -46,7 +46,7 @@ class Keys:
     join_wait: float = 0.5  # s: how long to wait for the reply to a join request; proportionally longer beyond 10 hops
     merge_wait: float = 0.3  # s: how long a leader collects merge offers
     seeds: str = ""  # the brokers to contact first, as a list of ADDRESS or ADDRESS:PORT; in a scenario also hosts by id or name, and the first three if empty
-    backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: the tree resends no missed events, and mpl and shortest_path only those of the last 10 s
+    backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: the tree resends no missed events, nor does a central broker, and mpl and shortest_path only those of the last 10 s
     selfish: bool = False  # take part in routing, but forward, carry and resend no event that was published at another node; for experiments with single hosts or groups
     overhearing: bool = True  # deliver an event that was heard on its way to others if the tree does not bring it within a second; not with recovery or order
     unsubscription_timer: float = 2.0  # s: T_u, the delay before a lost link's subscriptions are withdrawn
@@ -62,6 +62,11 @@ class Keys:
     log_bytes: int = 33554432  # bytes: size of the log of this node's own events, for durable subscribers; the default holds a day of one 300-byte event a second
     cache_eviction: str = "fifo"  # which event of its largest class a full store evicts
     flood_copies: int = 3  # copies of an event, including the first, that cancel its rebroadcast
+    central_broker: int = -1  # the host that relays all events under one-to-one routing; -1: the most central broker of a scenario, and otherwise node 0
+    central_retries: int = 4  # repetitions of an unacknowledged event to or from the central broker; 0: no acknowledgements, like MQTT's QoS 0
+    central_timeout: float = 0.5  # s: wait before the first repetition of a packet to or from the central broker; it doubles for each further one
+    central_keepalive: float = 10.0  # s: time between two renewals of a node's subscriptions at the central broker, which forgets them after twice as long
+    direct_flows: bool = True  # whether an event whose attribute `to` is a host's id goes straight there under one-to-one routing; a scenario turns this off if another host or a roaming client subscribes to such events
     force_beacons: bool = True  # send beacons although the strategy uses no neighbor table, for roaming clients, durable subscriptions and field tests; off by default in a scenario without the first two; a group key implies them
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
     refresh: float = 10.0  # s: interval at which every subscription is renewed, or at which the tables catch up with the tree if reconcile is none
@@ -118,5 +123,9 @@ class Keys:
     olsr_hello_interval: float = 2.0  # s: time between two HELLO messages of OLSR (HELLO_INTERVAL); a silent neighbor is lost after three times as long
     olsr_tc_interval: float = 5.0  # s: time between two topology control messages of OLSR (TC_INTERVAL); an advertised link expires after three times as long
     olsr_link_reports: bool = True  # whether a failed unicast ends a link in OLSR at once; ns-3 has no such reports
+    dsdv_update_interval: float = 15.0  # s: time between two full dumps of a node's routes in DSDV; a silent neighbor is lost after three times as long
+    dsdv_link_reports: bool = True  # whether a failed unicast ends a link in DSDV at once; ns-2 and ns-3 use no such reports
+    dsr_cache_timeout: float = 10.0  # s: time after which DSR forgets a link that it has neither used nor heard of (RouteCacheTimeout); RFC 4728 has 300
+    gpsr_beacon_interval: float = 1.0  # s: mean time between two beacons of GPSR; a silent neighbor is lost after 4.5 times as long
     odmrp_refresh: float = 3.0  # s: time between two join queries of a source in ODMRP; a node leaves a forwarding group after three times as long
     odmrp_groups: str = "to, kind, topic"  # attributes whose value is an event's group in ODMRP; the first that the event has counts

@@ -10,12 +10,15 @@ from roamcast.node.strategies.mesh.base import MeshStrategy
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.relays import select_relays
 from roamcast.node.strategies.mesh.subscribers import Subscribers
+from roamcast.node.strategies.unicast.base import UnicastStrategy
+from roamcast.node.strategies.unicast.packets import DataPacket
 from roamcast.node.types import EventId, SendFailure
 from roamcast.node.util.containers import BoundedDict
 
 __all__ = [
     "BaseStrategy",
     "BoundedDict",
+    "DataPacket",
     "Event",
     "EventId",
     "Filter",
@@ -24,5 +27,6 @@ __all__ = [
     "Subscribers",
     "SubscriptionStrategy",
     "Timer",
+    "UnicastStrategy",
     "select_relays",
 ]

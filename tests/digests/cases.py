@@ -33,6 +33,7 @@ CONTEXTS = (
     {"strategy": "leased"},
     {"strategy": "colored", "tree": "colored", "diameter": 4, "hop_delay_max": 0.02},
     {"strategy": "subscription", "secret": "emulated"},
+    {"strategy": "dsr"},
 )
 # What the node's settings cannot express. These run with the default strategy.
 CONDITIONS: dict[str, Values] = {

@@ -68,7 +68,7 @@ def test_decimal_literals(text, tmp_path):
 
 SCENARIO = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0]]\n'
 CHOICES = {name: list(key.choices) for name, key in config.keys().items() if key.choices}
-WITHOUT_BEACONS = ("flood", "counter_flood", "probabilistic_flood", "aodv", "olsr", "odmrp")
+WITHOUT_BEACONS = ("flood", "counter_flood", "probabilistic_flood", "aodv", "olsr", "dsdv", "dsr", "gpsr", "odmrp")
 MESH_ROUTING = (*WITHOUT_BEACONS, "mpr_flood", "structureless", "semi_probabilistic", "mpl", "shortest_path")
 DEFAULT_TREES = dict.fromkeys(MESH_ROUTING, "none") | {"colored": "colored"}
 

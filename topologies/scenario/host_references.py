@@ -37,6 +37,7 @@ def resolve(path: Path, tables: Tables) -> tuple[list[str], set[str]]:
             if key in table:
                 table[key] = read(table[key], (*location, key))
     resolver.seeds(subtables(tables).get("node", {}))
+    resolver.central_broker(subtables(tables).get("node", {}))
     if isinstance(hosts.get("each"), dict):
         hosts["each"] = resolver.host_tables(hosts["each"])
     if hosts.get("numbers") == "names" or ("numbers" not in hosts and resolver.naming.is_ambiguous):
@@ -153,6 +154,11 @@ class _Resolver:
         elif isinstance(node.get("seeds"), list):
             listed = self.hosts(node["seeds"], ("node", "seeds"), partial(_seed_address, self.naming))
             node["seeds"] = seeds.join(seeds.FIRST_HOST + seed if type(seed) is int else seed for seed in listed)
+
+    def central_broker(self, node: Tables) -> None:
+        """Replace node.central_broker by its id, unless the world is to choose the host."""
+        if node.get("central_broker", -1) != -1:
+            node["central_broker"] = self.host(node["central_broker"], ("node", "central_broker"))
 
     def host_tables(self, tables: Tables) -> Tables:
         """Return the tables [hosts.N] under the hosts' ids."""

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Protocol
 
 from roamcast import mobility
-from roamcast.emulation import roaming_clients
+from roamcast.emulation import central_broker, roaming_clients
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.frame import Capture
@@ -68,17 +68,18 @@ class ScenarioSimulation:
         roaming = frozenset(scenario.workload.roam)
         record = recorders.world_records()
         differing = scenario.node_settings(scenario.node_overrides)
+        derived = central_broker.derived_settings(scenario, movement)
         self.simulation = Simulation(
             movement,
             scenario.radio,
-            NodeConfig(**scenario.node.model_dump()),
+            NodeConfig(**scenario.node.model_dump() | derived),
             scenario.run.seed,
             self._duration,
             [recorders.node_records(host) for host in range(hosts)],
             record,
             capture=captures,
             radio_overrides=scenario.radio_overrides,
-            own_configs={host: NodeConfig(**values) for host, values in differing.items()},
+            own_configs={host: NodeConfig(**values | derived) for host, values in differing.items()},
             clock=clock,
             make_broker=roaming_clients.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,

@@ -1,4 +1,4 @@
-"""AODV (RFC 3561): one-to-one routes on demand. An event's attribute `to` is the id of its destination.
+"""AODV (RFC 3561): one-to-one routes on demand.
 
 A source floods a route request in an expanding ring. The destination, or a node with a fresh enough route, replies
 along the reverse path. A node that loses its next hop sends a route error upstream, and the source searches again.
@@ -8,7 +8,7 @@ The radio's report of a failed unicast reveals a broken link (6.10), or a one-wa
 Outside the simulator, an acknowledgement per hop stands in for that report. Broadcasts have a jitter (RFC 5148).
 
 A node that reboots loses its sequence number. Its requests still create reverse routes (6.5), its replies adopt the
-requested number (6.6.1), and it answers events with errors (6.11). It therefore needs no silence (6.13), which also
+requested number (6.6.1), and it answers packets with errors (6.11). It therefore needs no silence (6.13), which also
 guards against loops: here, duplicate detection ends those.
 
 Left out are the optional hello messages (6.9), local repair (6.12), gratuitous replies (6.6.3), the flag "destination
@@ -17,14 +17,13 @@ only", and subnets (7). Sequence numbers do not wrap around.
 
 import math
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from roamcast.node.strategies.strategy import BoundedDict, Event, Filter, MeshStrategy, SendFailure
+from roamcast.node.strategies.strategy import BoundedDict, DataPacket, SendFailure, UnicastStrategy
 
-DESTINATION = "to"  # The attribute in which flows name their destination.
 NET_DIAMETER = 35  # Hops of the longest route.
 NODE_TRAVERSAL_TIME = 0.04  # Seconds per hop, estimated conservatively.
 NET_TRAVERSAL_TIME = 2 * NODE_TRAVERSAL_TIME * NET_DIAMETER
@@ -37,7 +36,7 @@ DELETE_FACTOR = 5  # Route timeouts for which an invalid route keeps its sequenc
 
 # The RFC leaves these open.
 JITTER = 0.01  # Seconds before a broadcast, at most.
-MAX_BUFFERED = 64  # Events that wait for one route.
+MAX_BUFFERED = 64  # Packets that wait for one route.
 MAX_ENTRIES = 4096  # Entries of each table.
 UNKNOWN = -1  # A sequence number below all others, in place of the RFC's flags.
 
@@ -95,21 +94,11 @@ class RateLimit:
         return True
 
 
-class Aodv(MeshStrategy):
-    """Forwards each event by unicasts along a route to its one destination."""
+class Aodv(UnicastStrategy):
+    """Forwards each packet by unicasts along a route to its destination."""
 
     messages = (RouteRequest, RouteReply, RouteError)
     counters = ("route_discoveries", "link_breaks")
-
-    @classmethod
-    def why_undeliverable(
-        cls, attributes: Mapping[str, Any], subscriber: int | None, wanted: Filter, parameters: Any
-    ) -> str | None:
-        if subscriber is None:
-            return "AODV has no routes to roaming clients; give the host a broker"
-        if destination_of(attributes) != subscriber:
-            return f"AODV delivers only to the host whose id is in the attribute `{DESTINATION}`; use [workload.flows]"
-        return None
 
     def on_start(self) -> None:
         self.route_timeout: float = self.parameters.aodv_route_timeout
@@ -120,7 +109,7 @@ class Aodv(MeshStrategy):
         self.request_id = 0
         self.routes: BoundedDict[int, Route] = BoundedDict(MAX_ENTRIES)
         self.requests_seen: BoundedDict[tuple[int, int], float] = BoundedDict(MAX_ENTRIES)  # until this time
-        self.buffers: BoundedDict[int, deque[Event]] = BoundedDict(MAX_ENTRIES)  # during a discovery, by destination
+        self.buffers: BoundedDict[int, deque[DataPacket]] = BoundedDict(MAX_ENTRIES)  # by sought destination
         self.blacklist: BoundedDict[int, float] = BoundedDict(MAX_ENTRIES)  # until this time
         self.request_limit = RateLimit()
         self.error_limit = RateLimit()
@@ -163,8 +152,8 @@ class Aodv(MeshStrategy):
             route.expires_at = max(route.expires_at, old.expires_at)
             route.precursors = old.precursors
         self.routes.put(destination, route)
-        for event in self.buffers.pop(destination, ()):
-            self.forward(event, route)
+        for packet in self.buffers.pop(destination, ()):
+            self.forward(packet, route)
         return True
 
     def update_neighbor(self, neighbor: int) -> None:
@@ -174,39 +163,40 @@ class Aodv(MeshStrategy):
         for route in filter(None, map(self.active_route, destinations)):
             route.expires_at = max(route.expires_at, self.now() + self.route_timeout)
 
-    # ---- events
-    def on_event(self, event: Event, sender: int | None, header: None) -> None:
+    # ---- data packets
+    def on_packet(self, packet: DataPacket, sender: int | None, header: None) -> None:
         if sender is not None:
-            self.keep_active(event.id.source, sender)
-        destination = destination_of(event.attributes)
-        if destination is None or destination == self.node:
-            return
+            self.keep_active(packet.source, sender)
+        destination = packet.destination
         if route := self.active_route(destination):
             if sender is not None:  # a reverse route has no precursors from a reply
                 route.precursors.add(sender)
             self.keep_active(destination, route.next_hop)
-            self.forward(event, route)
+            self.forward(packet, route)
         elif sender is not None:  # 6.11, case (ii)
             if old := self.known_route(destination):
                 old.mark_broken()
             self.send_error({destination: self.known_sequence(destination)}, {sender})
         elif destination in self.buffers:
-            self.buffers[destination].append(event)
+            self.buffers[destination].append(packet)
         else:
-            self.discover(destination, event)
+            self.discover(destination, packet)
 
-    def forward(self, event: Event, route: Route) -> None:
-        self.send_event(route.next_hop, event, retransmit=False, on_failure=partial(self.send_failed, route.next_hop))
+    def on_packet_arrived(self, packet: DataPacket, sender: int, header: None) -> None:
+        self.keep_active(packet.source, sender)
+
+    def forward(self, packet: DataPacket, route: Route) -> None:
+        self.send_packet(route.next_hop, packet, retransmit=False, on_failure=partial(self.send_failed, route.next_hop))
 
     # ---- route requests (6.3 to 6.5)
-    def discover(self, destination: int, event: Event) -> None:
+    def discover(self, destination: int, packet: DataPacket) -> None:
         self.count("route_discoveries")
-        buffer = deque([event], maxlen=MAX_BUFFERED)
+        buffer = deque([packet], maxlen=MAX_BUFFERED)
         self.buffers.put(destination, buffer)
         old = self.known_route(destination)
         self.send_request(destination, buffer, old.hop_count + TTL_INCREMENT if old else self.ttl_start, 0)
 
-    def send_request(self, destination: int, buffer: deque[Event], ttl: int, retries: int) -> None:
+    def send_request(self, destination: int, buffer: deque[DataPacket], ttl: int, retries: int) -> None:
         """Send the next request of the discovery that `buffer` belongs to, unless that has ended."""
         if self.buffers.get(destination) is not buffer:
             return
@@ -286,7 +276,7 @@ class Aodv(MeshStrategy):
 
     # ---- route errors (6.11)
     def send_failed(self, neighbor: int, failure: SendFailure) -> None:
-        """Handle case (i). The event is lost, also if only the queue was too long."""
+        """Handle case (i). The packet is lost, also if only the queue was too long."""
         if failure is SendFailure.NO_ACK and (broken := self.routes_over(neighbor, self.routes)):
             self.count("link_breaks")
             for route in broken.values():
@@ -319,11 +309,6 @@ class Aodv(MeshStrategy):
             self.send(recipients.pop(), RouteError(unreachable), retransmit=False)
         else:
             self.broadcast_soon(RouteError(unreachable))
-
-
-def destination_of(attributes: Mapping[str, Any]) -> int | None:
-    destination = attributes.get(DESTINATION)
-    return destination if type(destination) is int else None
 
 
 def to_ms(seconds: float) -> int:

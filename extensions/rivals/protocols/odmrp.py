@@ -5,8 +5,9 @@ name their next hops towards the sources. Those nodes join the forwarding group,
 group repeats the other events. A reply is repeated until the next hop's own reply acknowledges it passively.
 See also Lee, Su and Gerla, MONET 2002.
 
-An event's group is the value of one attribute: the first of `odmrp_groups` that the event has. A node is a member if
-one of its filters accepts that value. Conditions on other attributes apply only on delivery.
+An event's group is the value of one attribute: the first of `odmrp_groups` that the event has. The events without any
+form one group. A node is a member if one of its filters may match an event of the group. Conditions on other attributes
+apply only on delivery.
 
 Left out are mobility prediction, passive clustering, the search for another next hop after an unacknowledged reply,
 the source's explicit acknowledgement, and unicast routing. A source without events sends no queries.
@@ -28,7 +29,13 @@ ACK_TIMEOUT = 0.075  # Seconds of waiting for the next hop's reply.
 REPLY_RETRIES = 3  # Repetitions of an unacknowledged reply.
 MAX_ENTRIES = 4096  # Entries of each table.
 
-type Group = tuple[str, Any]  # the name and the value of an attribute
+
+class Group(NamedTuple):
+    """What a group's events have in common."""
+
+    name: str  # of an attribute; empty for the events that have none of `odmrp_groups`
+    value: Any
+    absent: frozenset[str]  # those of `odmrp_groups` that the events lack
 
 
 class Header(NamedTuple):
@@ -56,20 +63,6 @@ class Odmrp(MeshStrategy):
     messages = (JoinReply,)
     counters = ("join_queries",)  # transmissions, which the tables count as events
 
-    @classmethod
-    def why_undeliverable(
-        cls, attributes: Mapping[str, Any], subscriber: int | None, wanted: Filter, parameters: Any
-    ) -> str | None:
-        group = group_of(attributes, parameters)
-        if group is None:
-            return (
-                f"ODMRP needs a group, and the event has none of the attributes {parameters.odmrp_groups}; "
-                "add one, or set node.odmrp_groups"
-            )
-        if not joins(wanted, group):
-            return f"ODMRP needs the filter to name a group; add a condition on `{group[0]}`, or set node.odmrp_groups"
-        return None
-
     def on_start(self) -> None:
         self.refresh_at: BoundedDict[Group, float] = BoundedDict(MAX_ENTRIES)  # of the groups that this node sends to
         self.forward_until: BoundedDict[Group, float] = BoundedDict(MAX_ENTRIES)
@@ -82,8 +75,6 @@ class Odmrp(MeshStrategy):
     # ---- events and join queries
     def on_event(self, event: Event, sender: int | None, header: Header) -> None:
         group = group_of(event.attributes, self.parameters)
-        if group is None:
-            return
         if sender is None:
             is_due = self.now() >= self.refresh_at.get(group, -math.inf)
             if is_due:
@@ -138,16 +129,19 @@ class Odmrp(MeshStrategy):
             self.call_later(ACK_TIMEOUT + JITTER * self.random.random(), repeat)
 
 
-def group_of(attributes: Mapping[str, Any], parameters: Any) -> Group | None:
+def group_of(attributes: Mapping[str, Any], parameters: Any) -> Group:
     names = parameters.odmrp_groups.replace(",", " ").split()
-    return next(((name, attributes[name]) for name in names if name in attributes), None)
+    absent = frozenset(name for name in names if name not in attributes)
+    first = next((name for name in names if name in attributes), "")
+    return Group(first, attributes.get(first), absent)
 
 
 def joins(wanted: Filter, group: Group) -> bool:
-    """Return whether a filter matches everything, or has conditions on the group's attribute that accept its value."""
-    name, value = group
-    conditions = [constraint for constraint in wanted.constraints if constraint.name == name]
-    return all(condition.test(value) for condition in conditions) if conditions else not wanted.constraints
+    """Return whether a filter may match an event of the group."""
+    for condition in wanted.constraints:
+        if condition.name in group.absent or (condition.name == group.name and not condition.test(group.value)):
+            return False
+    return True
 
 
 # A copy of this file is a plug-in with this name.

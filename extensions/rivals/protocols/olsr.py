@@ -1,8 +1,8 @@
-"""OLSR (RFC 3626): one-to-one routes from a map of the network. An event's attribute `to` is the id of its destination.
+"""OLSR (RFC 3626): one-to-one routes from a map of the network.
 
 Periodic HELLO messages tell each node its neighbors and theirs. It selects a few neighbors that reach all the others as
 its multipoint relays (MPRs), and is then their *selector*. Each relay floods the list of its selectors in a topology
-control (TC) message, which only relays repeat. An event takes a shortest path over these links, and is lost if there
+control (TC) message, which only relays repeat. A packet takes a shortest path over these links, and is lost if there
 is none. Section numbers refer to the RFC, and the constants are those of its section 18.
 
 With `olsr_link_reports`, the radio's report of a failed unicast ends a link at once (13). Outside the simulator, an
@@ -10,7 +10,7 @@ acknowledgement per hop stands in for that report. The neighbor's next HELLO can
 hold time, since a collision causes the same report.
 
 Each message holds its whole list, so a TC's sequence number also serves as its ANSN. It comes with the node's epoch,
-so that the TCs after a reboot are no duplicates. An event that a routing loop brings back is a duplicate, and ends.
+so that the TCs after a reboot are no duplicates. A packet that a routing loop brings back is dropped.
 
 All nodes have the default willingness. Left out are multiple interfaces (5), external networks (12), link hysteresis
 (14), and redundant topology and relays (15 and 16). Sequence numbers do not wrap around.
@@ -18,14 +18,13 @@ All nodes have the default willingness. Left out are multiple interfaces (5), ex
 
 import math
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from roamcast.node.strategies.strategy import BoundedDict, Event, Filter, MeshStrategy, SendFailure, select_relays
+from roamcast.node.strategies.strategy import BoundedDict, DataPacket, SendFailure, UnicastStrategy, select_relays
 
-DESTINATION = "to"  # The attribute in which flows name their destination.
 HOLD_FACTOR = 3  # Intervals for which a HELLO or a TC is valid.
 DUP_HOLD_TIME = 30.0  # Seconds for which a TC is remembered as a duplicate.
 JITTER_SHARE = 0.25  # MAXJITTER, as a share of the interval.
@@ -78,21 +77,11 @@ class Advertisement(NamedTuple):
     expires_at: float
 
 
-class Olsr(MeshStrategy):
-    """Forwards each event by unicasts along a shortest known path to its one destination."""
+class Olsr(UnicastStrategy):
+    """Forwards each packet by unicasts along a shortest known path to its destination."""
 
     messages = (Packet,)
     counters = ("hello_messages", "tc_messages", "link_breaks", "no_route")
-
-    @classmethod
-    def why_undeliverable(
-        cls, attributes: Mapping[str, Any], subscriber: int | None, wanted: Filter, parameters: Any
-    ) -> str | None:
-        if subscriber is None:
-            return "OLSR has no routes to roaming clients; give the host a broker"
-        if destination_of(attributes) != subscriber:
-            return f"OLSR delivers only to the host whose id is in the attribute `{DESTINATION}`; use [workload.flows]"
-        return None
 
     def on_start(self) -> None:
         hello_interval: float = self.parameters.olsr_hello_interval
@@ -125,12 +114,12 @@ class Olsr(MeshStrategy):
 
     def broadcast_soon(self, message: TopologyControl) -> None:
         if not self.waiting:
-            self.call_later(self.jitter(), self.send_packet)
+            self.call_later(self.jitter(), self.broadcast_packet)
         self.waiting.append(message)
         if len(self.waiting) == MAX_PIGGYBACKED:
-            self.send_packet()
+            self.broadcast_packet()
 
-    def send_packet(self, hello: Hello | None = None) -> None:
+    def broadcast_packet(self, hello: Hello | None = None) -> None:
         """Broadcast the waiting TCs, if no earlier packet has taken them along, and the HELLO."""
         packet = Packet(hello, tuple(self.waiting))
         self.waiting.clear()
@@ -158,7 +147,7 @@ class Olsr(MeshStrategy):
         heard = [neighbor for neighbor, link in one_way.items() if now < link.heard_until]
         lost = [neighbor for neighbor in one_way if neighbor not in heard]
         self.count("hello_messages")
-        self.send_packet(Hello(tuple(relays), tuple(others), tuple(heard), tuple(lost)))
+        self.broadcast_packet(Hello(tuple(relays), tuple(others), tuple(heard), tuple(lost)))
 
     def forget_old_links(self, now: float) -> None:
         for neighbor, link in list(self.link_set.items()):
@@ -184,7 +173,7 @@ class Olsr(MeshStrategy):
         self.link_set.put(sender, link)
 
     def send_failed(self, neighbor: int, failure: SendFailure) -> None:
-        """End the link (13), and tell the network early if it was advertised (9.3). The event is lost."""
+        """End the link (13), and tell the network early if it was advertised (9.3). The packet is lost."""
         link = self.symmetric_links().get(neighbor)
         if link is None or failure is not SendFailure.NO_ACK:
             return
@@ -248,21 +237,13 @@ class Olsr(MeshStrategy):
                 frontier.append(target)
         return first_hops.get(destination)
 
-    def on_event(self, event: Event, sender: int | None, header: None) -> None:
-        destination = destination_of(event.attributes)
-        if destination is None or destination == self.node:
-            return
-        neighbor = self.next_hop(destination)
+    def on_packet(self, packet: DataPacket, sender: int | None, header: None) -> None:
+        neighbor = self.next_hop(packet.destination)
         if neighbor is None:
             self.count("no_route")
             return
         on_failure = partial(self.send_failed, neighbor) if self.parameters.olsr_link_reports else None
-        self.send_event(neighbor, event, retransmit=False, on_failure=on_failure)
-
-
-def destination_of(attributes: Mapping[str, Any]) -> int | None:
-    destination = attributes.get(DESTINATION)
-    return destination if type(destination) is int else None
+        self.send_packet(neighbor, packet, retransmit=False, on_failure=on_failure)
 
 
 # A copy of this file is a plug-in with these settings and this name.

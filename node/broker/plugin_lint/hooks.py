@@ -15,12 +15,13 @@ from roamcast.node.core.routing.tree_strategy import TreeStrategy
 from roamcast.node.handoff import BrokerSelection, HandoffProtocol
 from roamcast.node.reconcile import Reconciler
 from roamcast.node.repair import Repair
-from roamcast.node.strategies.strategy import MeshStrategy
+from roamcast.node.strategies.strategy import MeshStrategy, UnicastStrategy
 
 _ABSTRACT = (
     Strategy.publish,
     TreeStrategy.next_hops,
     MeshStrategy.on_event,
+    UnicastStrategy.on_packet,
     Repair.on_parent_lost,
     HandoffProtocol.on_client_arrived,
     BrokerSelection.choose_broker,

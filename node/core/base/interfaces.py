@@ -262,6 +262,9 @@ class SessionRouter(Router, Protocol):
     def session_missed(self, hop: str, since: float) -> None:
         """Recover the events since a time (s) for a client whose buffer is missing, where backfill has no tree."""
 
+    def session_forgone(self, hop: str, since: float) -> None:
+        """Like `session_missed`, for a client that has arrived while `handoff` is off. Most strategies do nothing."""
+
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
 

@@ -238,6 +238,8 @@ class Handoffs:
         if session.link is not None:
             for previous in session.previous_brokers:
                 self._channels.send([session.link], wire.Settled(previous.broker, previous.session))
+        if session.previous_brokers and self._config.backfill_window:
+            self._routing.session_forgone(session.hop, self._missed_since(session))
         self._sessions.serve(session, False)
 
     def cancel(self, session: Session) -> None:

@@ -10,7 +10,7 @@ _NEIGHBOR_CALLBACKS = ("on_neighbor_up", "on_neighbor_down", "on_beacon")
 
 
 class BaseStrategy(Part, Strategy):
-    """The common base of `MeshStrategy` and `SubscriptionStrategy`. Its members are those of `Part`."""
+    """The base of `MeshStrategy`, `UnicastStrategy` and `SubscriptionStrategy`. Its members are those of `Part`."""
 
     def __init__(self, ctx: Context | None = None) -> None:
         if ctx is None:  # from a plug-in's plain `__init__`, before which `create_strategy` has passed the context

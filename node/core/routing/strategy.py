@@ -147,6 +147,9 @@ class Strategy(Component):
     def session_missed(self, hop: str, since: float) -> None:
         """Recover the events since a time (s) for a client whose buffer is missing, where backfill has no tree."""
 
+    def session_forgone(self, hop: str, since: float) -> None:
+        """Like `session_missed`, for a client that has arrived while `handoff` is off. Most strategies do nothing."""
+
     def publish(self, event: AnyEvent) -> None:
         """Publish a local client's event. A client may resend an unconfirmed event; it is published only once."""
         raise NotImplementedError

@@ -133,8 +133,14 @@ class MeshForwarding(Strategy):
 
         Raises ValueError unless `header` has the declared class.
         """
+        self._check_header(header)
+        return self._wrap_event(event, header)
+
+    def _check_header(self, header: Any) -> None:
         if type(header) is not (self.header or type(None)):
             raise ValueError(f"found the header {header!r}, but {type(self).__name__}.header is {self.header}")
+
+    def _wrap_event(self, event: Event, header: Any) -> wire.StrategyEvent | None:
         if withholds(self._endpoint, event.message):
             return None
         if self._is_at_hop_limit(event.message):
@@ -167,15 +173,17 @@ class MeshForwarding(Strategy):
             self._endpoint.dropped("misplaced")
             return
         event = Event(message, self._env.now() - age)
-        if self.__recent.add_if_new(version_of(message)) and self.__accept(event):
+        if self._is_new(event):
             self._env.record("event_received", **record_fields(event.message), sender=sender)
             self._deliver_received(event, header)
             self.on_event(event, sender, header)
         else:
             self.on_duplicate(event, sender, header)
 
-    def __accept(self, event: Event) -> bool:
+    def _is_new(self, event: Event) -> bool:
         """Return whether an event is new. Duplicates are routine, so record only one that is rejected as too old."""
+        if not self.__recent.add_if_new(version_of(event.message)):
+            return False
         source, epoch, sequence, published = key_of(event.message)
         if self._seen.add_if_new(source, epoch, sequence, published, event.published_at):
             return True

@@ -35,7 +35,7 @@ def analysed(seed, folder):
     scenario["run"] |= {"duration": 30, "capture": False}
     scenario["node"] = dict(NODES[seed % len(NODES)])
     scenario["workload"]["catch_up"] = seed % 18 in (2, 9)
-    if scenario["node"].get("strategy") in ("aodv", "olsr", "odmrp"):  # They have no roaming clients.
+    if scenario["node"].get("strategy") in ("aodv", "olsr", "odmrp"):  # the workload that they were designed for
         scenario["workload"] = {"flows": [{"count": 4, "every": 0.3}]}
     return analyse_run(runner.run(topologies.build(scenario), folder / f"s{seed}"))
 

@@ -12,7 +12,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.observe import observe
-from roamcast.extensions.rivals.protocols import aodv, odmrp, olsr
+from roamcast.extensions.rivals.protocols import aodv, dsdv, dsr, gpsr, odmrp, olsr
 from roamcast.node.broker import plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.plugins import PluginCrash, PluginError
@@ -288,7 +288,10 @@ def test_similar_correct_code_is_accepted(tmp_path, module, body, hook):
 
 @pytest.mark.parametrize(
     ("file", "name"),
-    [(aodv.__file__, "my_aodv"), (olsr.__file__, "my_olsr"), (odmrp.__file__, "my_odmrp"), (PROPHET, "prophet")],
+    [
+        *((one.__file__, f"my_{one.__name__.rpartition('.')[2]}") for one in (aodv, olsr, dsdv, dsr, gpsr, odmrp)),
+        (PROPHET, "prophet"),
+    ],
 )
 def test_copies_of_the_shipped_strategies_are_accepted(tmp_path, file, name):
     check(tmp_path, Path(file).read_text(), strategy=name)
@@ -407,7 +410,7 @@ def test_several_mistakes_come_in_the_order_of_their_lines_and_each_shared_objec
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
-        ("class Base(MeshStrategy)", "class Base", "Mine must derive from MeshStrategy or SubscriptionStrategy"),
+        ("class Base(MeshStrategy)", "class Base", "Mine must derive from MeshStrategy, UnicastStrategy or"),
         ('"doc": ""', '"doc": "", "supplies": ["tables"]', 'Mine supplies "tables", so it must derive from Sub'),
         ("def on_event", "def spread", "Mine does not define on_event"),
     ],

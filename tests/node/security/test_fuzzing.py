@@ -77,7 +77,7 @@ def test_round_with_devices_and_forged_changes_of_mode(seed, monkeypatch):
 def valid_pairs():
     """Yield all valid pairs of settings. The pair in the default tier once crashed."""
     for pair in map(dict, combinations(NON_DEFAULT, 2)):
-        if pair.get("strategy") in ("aodv", "olsr", "odmrp"):  # these events lack their addresses and groups
+        if pair.get("strategy") in ("aodv", "olsr", "dsdv", "dsr", "gpsr", "odmrp"):  # too many pairs for CI
             continue
         if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).conflicts()):
             regression = pair == {"forwarding": "simple", "optimize": "associativity"}

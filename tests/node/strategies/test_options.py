@@ -14,12 +14,13 @@ from tests.node.support.strategies.mesh_world import MeshWorld
 TREES = ["adaptive", "subscription", "hierarchical", "event", "leased", "wrapped"]
 FLOODS = ["flood", "counter_flood", "probabilistic_flood", "mpr_flood"]
 MESHES = ["mpl", "shortest_path", "structureless", "semi_probabilistic"]
-BASELINES = ["aodv", "olsr", "odmrp"]
+BASELINES = ["aodv", "olsr", "dsdv", "dsr", "odmrp"]
 
 
 def row(strategy, settle=6.0, **config):
     """Return three hosts, of which 1 and 2 have subscribed."""
-    world = ClientWorld(3, range(3), strategy=strategy, flood_probability=1.0, olsr_hello_interval=1.0, **config)
+    config |= {"flood_probability": 1.0, "olsr_hello_interval": 1.0, "direct_flows": False, "central_broker": 1}
+    world = ClientWorld(3, range(3), strategy=strategy, **config)
     world.subscribe(1, 2, text="to > 0")
     world.run(settle)
     return world

@@ -1,11 +1,14 @@
-"""AODV, OLSR and ODMRP from a scenario to its tables, as copies, and on real sockets."""
+"""The routing protocols from a scenario to its tables, as copies, and on real sockets."""
 
 import re
 from collections import Counter
 
 import pytest
 
+from roamcast import topologies
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.experiments.studies.backends import measure_scenario
+from roamcast.node.schema.config import builtin_keys
 from tests.support import runs
 from tests.support.command import ENVIRONMENT, here, roamcast
 from tests.support.netns import LIMITS, needs_netns
@@ -13,6 +16,7 @@ from tests.support.record_values import unknown_values
 
 pytestmark = pytest.mark.extended
 
+RIVALS = [name for name, one in builtin_keys()["strategy"].choices.items() if one.part.startswith("extensions.rivals")]
 CHAIN = f"""
 mobility.positions = [[0, 0], [100, 0], [200, 0], [300, 0]]
 workload.flows = {{ pairs = [[0, 3]], at = 3, until = 5, every = 0.5 }}
@@ -76,6 +80,16 @@ def test_a_copy_of_olsr_sends_the_same_as_the_original(tmp_path, monkeypatch):
     original = sent(runs.run(scenario, tmp_path / "run", node__strategy="olsr"))
     assert sent(tmp_path / "copy") == original
     assert (set(original), original["STRATEGY_EVENT"]) == ({"STRATEGY_CONTROL:Packet", "STRATEGY_EVENT"}, 4 * 3)
+
+
+@pytest.mark.expensive
+@pytest.mark.parametrize("name", ["park-30", "park-churn", "roaming-clients"])
+@pytest.mark.parametrize("strategy", RIVALS)
+def test_each_rival_serves_the_shipped_workloads_safely(strategy, name):
+    numbers = measure_scenario(topologies.load(name, {"node.strategy": strategy}))["numbers"]
+    print(f"{name}, {strategy}: {numbers['ratio']:.1%} of {numbers['expected']}")
+    assert [numbers[violation] for violation in ("twice", "unpublished", "unsubscribed")] == [0, 0, 0]
+    assert numbers["ratio_to_bound"] > 0.5
 
 
 def test_a_host_that_has_sent_nothing_causes_no_warning(tmp_path):

@@ -21,6 +21,9 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     for key in ("signatures", "encryption"):
         if getattr(node, key) and not node.secret:
             yield f"node.{key}", "true without a group key", 'set node.secret = "emulated" as well'
+    if node.central_broker in scenario.workload.roam:
+        found = f"{scenario.naming.describe(node.central_broker)}, which is a roaming client"
+        yield "node.central_broker", found, "choose a host that is not in workload.roam, or leave the key out"
     for rate in _RATES:
         if getattr(node, rate) != getattr(radio, rate):
             yield (

@@ -2,8 +2,7 @@
 
 import pytest
 
-from roamcast.extensions.rivals.protocols.aodv import UNKNOWN, Aodv, RouteError, RouteReply, RouteRequest
-from roamcast.node.filters import parse
+from roamcast.extensions.rivals.protocols.aodv import UNKNOWN, RouteError, RouteReply, RouteRequest
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_node import EVERYBODY, BaselineNode
 
@@ -294,15 +293,6 @@ def test_errors_have_their_own_limit_of_ten_per_second(node):
 def test_an_event_without_another_host_as_its_destination_stays(node, attributes):
     node.publish(**attributes)
     assert node.take() == []
-
-
-def test_a_workload_must_address_the_broker_that_subscribes():
-    def why(subscriber):
-        return Aodv.why_undeliverable({"to": 3}, subscriber, parse("to = 3"), None)
-
-    assert why(3) is None
-    assert "workload.flows" in why(4)
-    assert "roaming clients" in why(None)
 
 
 def test_the_route_timeout_is_a_setting():

@@ -62,9 +62,9 @@ def test_a_reply_is_repeated_until_the_next_hop_replies(outage, replies, deliver
 def test_groups_have_their_own_meshes_and_other_conditions_apply_on_delivery():
     world = network(5, (2, 1, 0, 3, 4), subscribers={2: "kind = 'a' and n > 0", 4: "to = 4"})
     world.send(0, kind="a")
-    world.send(0, kind="a", to=4)
+    world.send(0, to=4)
     world.forget()
     world.send(0, kind="a")
     world.send(0, to=4)
     assert world.broadcasters() == [0, 1, 0, 3]
-    assert (world.delivered[2], world.delivered[4]) == ([1, 2], [1, 3])
+    assert (world.delivered[2], world.delivered[4]) == ([2], [1, 3])

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.extensions.rivals.protocols.odmrp import Header, JoinReply, Odmrp
+from roamcast.extensions.rivals.protocols.odmrp import Header, JoinReply, group_of, joins
 from roamcast.node.filters import parse
 from roamcast.node.strategies.strategy import EventId
 from tests.node.support.strategies.baseline_node import BaselineNode
@@ -70,7 +70,7 @@ def test_queries_share_a_reply_and_only_the_unacknowledged_ones_are_repeated(nod
 
 
 @pytest.mark.parametrize(
-    ("text", "is_member"), [("kind = 'a' and n < 0", True), ("kind = 'b'", False), ("n > 0", False)]
+    ("text", "is_member"), [("kind = 'a' and n < 0", True), ("kind = 'b'", False), ("n > 0", True)]
 )
 def test_a_member_has_a_filter_that_accepts_the_group(node, text, is_member):
     node.broker.subscribe("app", "kind = 'c'")
@@ -79,20 +79,30 @@ def test_a_member_has_a_filter_that_accepts_the_group(node, text, is_member):
     assert len(replies(node)) == is_member
 
 
-def test_an_event_without_a_group_stays(node):
-    node.publish()
-    assert node.take() == []
+def test_the_events_without_any_attribute_of_a_group_form_one(node):
+    for _ in range(2):
+        node.publish()
+    assert ([sent for _, sent in node.take()], node.counted("join_queries")) == ([1, 2], 1)
 
 
-def test_a_workload_needs_events_and_filters_that_name_the_first_group():
-    def why(text, **attributes):
-        return Odmrp.why_undeliverable(attributes, 1, parse(text), SimpleNamespace(odmrp_groups="to,kind"))
-
-    assert why("kind = 'a'", kind="a") is None
-    assert why("to > 1 and to < 4", kind="a", to=3) is None
-    assert "condition on `to`" in why("to > 1 and to < 3", to=3)
-    assert "condition on `to`" in why("kind = 'a'", kind="a", to=3)
-    assert "needs a group" in why("n = 1", n=1)
+@pytest.mark.parametrize(
+    ("text", "attributes", "is_member"),
+    [
+        ("kind = 'a'", {"kind": "a"}, True),
+        ("kind = 'a'", {"kind": "b"}, False),
+        ("to > 1 and to < 4", {"kind": "a", "to": 3}, True),
+        ("to > 1 and to < 3", {"to": 3}, False),
+        ("kind = 'a'", {"kind": "b", "to": 3}, True),  # the group's next event may have this kind
+        ("kind = 'a'", {"to": 3}, False),
+        ("to = 3", {"kind": "a"}, False),
+        ("n = 1", {"kind": "a", "n": 2}, True),
+        ("n = 1", {"n": 2}, True),
+        ("kind = 'a'", {"n": 2}, False),
+    ],
+)
+def test_a_filter_joins_each_group_of_which_it_may_match_an_event(text, attributes, is_member):
+    group = group_of(attributes, SimpleNamespace(odmrp_groups="to,kind"))
+    assert joins(parse(text), group) == is_member
 
 
 def test_a_subscriber_to_everything_is_in_each_group_and_replies_after_the_flood_has_moved_on(node):

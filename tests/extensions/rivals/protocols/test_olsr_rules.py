@@ -2,8 +2,7 @@
 
 import pytest
 
-from roamcast.extensions.rivals.protocols.olsr import Hello, Olsr, Packet, TopologyControl
-from roamcast.node.filters import parse
+from roamcast.extensions.rivals.protocols.olsr import Hello, Packet, TopologyControl
 from roamcast.node.strategies.strategy import SendFailure
 from tests.node.support.strategies.baseline_node import BaselineNode
 
@@ -152,12 +151,3 @@ def test_an_event_without_another_host_as_its_destination_stays(node, attributes
     greet(node, 1, symmetric=(0,))
     node.publish(**attributes)
     assert (node.take(0), node.counted("no_route")) == ([], 0)
-
-
-def test_a_workload_must_address_the_broker_that_subscribes():
-    def why(subscriber):
-        return Olsr.why_undeliverable({"to": 3}, subscriber, parse("to = 3"), None)
-
-    assert why(3) is None
-    assert "workload.flows" in why(4)
-    assert "roaming clients" in why(None)

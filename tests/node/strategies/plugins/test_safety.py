@@ -11,6 +11,7 @@ from roamcast.extensions.papers.routing import semi_probabilistic, structureless
 from roamcast.node import wire
 from roamcast.node.core.parts import message_codec
 from roamcast.node.filters import parse
+from roamcast.node.filters.location.geometry import Position
 from roamcast.node.schema.config import builtin_keys
 from roamcast.node.types import Peer
 from tests.node.support import memory
@@ -18,6 +19,7 @@ from tests.node.support.plugins import PROPHET, loaded
 from tests.node.support.radio_world import RadioWorld
 
 MESH = ["structureless", "semi_probabilistic", "prophet"]
+ONE_TO_ONE = [name for name, one in builtin_keys()["strategy"].choices.items() if "central_broker" in one.supplies]
 STRATEGIES = list(dict.fromkeys([*MESH, *builtin_keys()["strategy"].choices]))
 HOSTS = 5
 
@@ -55,6 +57,9 @@ def history(strategy, seed):
 
     def connect(host):
         wanted[host].clear()
+        if strategy == "gpsr":
+            world.envs[host].locate = lambda node: (node, node % 2)
+            world.brokers[host].set_position(Position(host, host % 2))
         world.brokers[host].attach("app", partial(deliver, host), partial(deliver, host))
         toggle(host, host % 2)
 
@@ -65,7 +70,7 @@ def history(strategy, seed):
     for action in draw.choices(["publish", "toggle", "link", "unlink", "restart"], [10, 4, 3, 3, 1], k=60):
         host, other = draw.sample(range(HOSTS), 2)
         if action == "publish":
-            address = {"to": other} if strategy in ("aodv", "olsr") else {}
+            address = {"to": other} if strategy in ONE_TO_ONE and draw.random() < 0.5 else {}
             world.brokers[host].publish("app", {"x": other % 2, **address})
         elif action == "toggle":
             toggle(host, other % 2)

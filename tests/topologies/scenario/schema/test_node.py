@@ -46,10 +46,10 @@ NETWORKS = (
         },
     },
 )
-# AODV and OLSR deliver only events for one host. ODMRP needs two attributes that can each name a group.
+ONE_TO_ONE = ("aodv", "olsr", "dsdv", "dsr", "gpsr")
+# Flows exercise the routes alone. ODMRP needs two attributes that can each name a group.
 WORKLOADS = {
-    "aodv": {"flows": {"count": 4}},
-    "olsr": {"flows": {"count": 4}},
+    **dict.fromkeys(ONE_TO_ONE, {"flows": {"count": 4}}),
     "odmrp": {
         "subscribe": [{"filters": [f'kind = "a" and topic = "{topic}"' for topic in "xy"], "pick": 1}],
         "publish": [{"every": 3, "event": {"kind": "a", "topic": topic}} for topic in "xy"],
@@ -76,6 +76,7 @@ RARE = {  # keys that matter only in situations that these networks do not produ
     ("fixed", "leader_losses"): "a leader's beacons stop although no link breaks",
     ("path", "subscription_timer"): "a path is refused",
     ("associativity", "associativity_drop"): "two links could give way",
+    **{(name, "backfill_window"): "the central broker resends events" for name in ONE_TO_ONE},
 }
 
 
