@@ -21,7 +21,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import catalog, locks, records, runs_table, unfinished
+from roamcast.analysis.io import catalog, locks, records, replacement, runs_table, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import remove, remove_tree, write_atomic
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES, arrow_schema
@@ -61,6 +61,7 @@ def updating(warehouse: Warehouse) -> Iterator[None]:
 
     def finish() -> None:
         locks.wait_for_workers(warehouse.root)
+        replacement.clean_up(warehouse)
         if is_warehouse(warehouse.root):
             with stage("merge the runs' files"):
                 compact(warehouse)
@@ -70,6 +71,7 @@ def updating(warehouse: Warehouse) -> Iterator[None]:
         try:
             locks.wait_for_workers(warehouse.root)
             warehouse.begin_update()
+            replacement.clean_up(warehouse)
             yield
             finish()
         except BaseException:

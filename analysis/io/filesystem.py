@@ -216,6 +216,16 @@ def write_atomic(path: AnyPath, content: str | bytes) -> None:
         atomic_write.write_atomic(path, content)
 
 
+def move(source: AnyPath, target: AnyPath) -> None:
+    """Replace a file with another of the same file system or store. The source goes once the target is whole."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if isinstance(source, Path):
+        shutil.move(source, str(target))
+    else:
+        with source._access() as (store, key):
+            store.move(key, to_arrow(target)[1])
+
+
 def remove_tree(folder: AnyPath) -> None:
     """Delete a folder with its content, if it exists."""
     with suppress(FileNotFoundError):

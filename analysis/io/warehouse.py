@@ -8,9 +8,9 @@
     ROOT/_studies/NAME.json                       the runs of a study (membership.py)
     ROOT/_format                                  the version of this layout and of the tables
     ROOT/_unused/                                 the runs that a study no longer has (collection.py)
+    ROOT/_staging-ID/                             the files of an analysis that has not finished (replacement.py)
 
-An analysis deletes a run's marker first and writes it last, and readers list only runs with a marker. File names are
-fixed, so a retried task overwrites its own output. This needs no renames or locks, which object stores lack.
+Readers list only runs with a marker. File names are fixed, so a retried task overwrites its own output.
 Other tools read no markers; see unfinished.py.
 """
 
@@ -18,8 +18,8 @@ import hashlib
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -30,7 +30,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import analyser, earlier_results, locks, records, unfinished
 from roamcast.analysis.io.comments import store_comments, table_comments
 from roamcast.analysis.io.filesystem import AnyPath, PathLike, as_path, remove, remove_tree, write_atomic
-from roamcast.analysis.io.run import REPORT_FILE, SUMMARY_FILE, Run
+from roamcast.analysis.io.run import REPORT_FILE, Run
 from roamcast.analysis.io.schema import TABLES, arrow_schema
 from roamcast.analysis.io.study_table import RUN_DIRECTORIES, STUDY_FILE, WAREHOUSE
 from roamcast.migrations import table_rows
@@ -45,6 +45,8 @@ if TYPE_CHECKING:
 BATCH_ROWS = 50_000
 COMMITS = "_commits"
 SWEEP = "sweep"  # the entry of a commit marker in which a sweep notes how it made the run
+DRAFTED = "drafted"  # the entry that lists a run's files by table, while some may still be in its draft
+STAGING_PREFIX = "_staging-"
 FORMAT_FILE = "_format"
 FRAMES = "frames"  # a table with a marker of its own (captures/store.py)
 ALL_RUNS_FILE = "all.parquet"
@@ -85,10 +87,10 @@ class Warehouse:
         migrations.TABLES.refuse_newer(version, self.root)
         return version
 
-    def begin_update(self) -> None:
-        """Keep other tools from reading the tables until `end_update`. Raises OSError."""
+    def begin_update(self, tables: Iterable[str] = ()) -> None:
+        """Keep other tools from reading these tables (default: all) until `end_update`. Raises OSError."""
         write_atomic(self.root / FORMAT_FILE, f"{migrations.TABLES.version}\n")
-        unfinished.mark(self._folders())
+        unfinished.mark([table_folder(self.root, table) for table in set(tables or table_names([self.root]))])
 
     def end_update(self) -> None:
         """Declare that each table's folder has exactly the committed runs. Raises OSError."""
@@ -97,16 +99,20 @@ class Warehouse:
         if not is_warehouse(self.root):
             (self.root / FORMAT_FILE).unlink(missing_ok=True)
 
-    def delete_runs(self) -> None:
-        """Delete all runs with their rows, also merged ones. Raises OSError."""
+    def keep_only(self, kept: RunTables) -> None:
+        """Delete all other runs with their drafts, and all merged files. Raises OSError."""
         for tables in self.partitions():
-            tables.clear()
+            if tables.run_id != kept.run_id:
+                tables.clear()
         for folder in self._folders():
             for path in unfinished.contents(folder):
-                remove(path)
+                if path.name != f"run_id={kept.run_id}":
+                    remove(path)
+        for staging in set(self.root.glob(f"{STAGING_PREFIX}*")) - {kept.staging}:
+            remove_tree(staging)
 
     def _folders(self) -> list[AnyPath]:
-        return [table_folder(self.root, table) for table in table_names([self.root])]
+        return [table_folder(self.root, table) for table in _stored_tables(self.root)]
 
     def partition(self, run_id: str) -> RunTables:
         """Return the tables of one run, which need not exist yet."""
@@ -146,18 +152,32 @@ class RunTables:
 
     root: AnyPath
     run_id: str
+    is_draft: bool = False
 
     @property
     def staging(self) -> AnyPath:
-        """A folder for intermediate results, which `commit` deletes."""
-        return self.root / "_staging" / self.run_id
+        """A folder for the draft and for intermediate results, which `commit` deletes."""
+        return self.root / f"{STAGING_PREFIX}{self.run_id}"
+
+    @property
+    def draft(self) -> RunTables:
+        """The tables that an analysis writes before they replace these (replacement.py). They have no marker."""
+        return replace(self, is_draft=True)
+
+    @property
+    def _tables_folder(self) -> AnyPath:
+        return self.staging / "draft" if self.is_draft else self.root
 
     @property
     def _marker_path(self) -> AnyPath:
-        return self.root / COMMITS / f"{self.run_id}.json"
+        return self._tables_folder / COMMITS / f"{self.run_id}.json"
 
     def folder(self, table: str) -> AnyPath:
-        return table_folder(self.root, table) / f"run_id={self.run_id}"
+        return table_folder(self._tables_folder, table) / f"run_id={self.run_id}"
+
+    def stored_tables(self) -> list[str]:
+        """Return the tables and kinds of records that have a folder, though perhaps only for other runs."""
+        return _stored_tables(self._tables_folder)
 
     def file(self, table: str, part: int) -> AnyPath:
         return self.folder(table) / f"part-{part:05}.parquet"
@@ -175,6 +195,9 @@ class RunTables:
         """Return the `sources` of a table, and the marker that led to them, which is empty without a commit."""
         files = self.files(table)  # first, because a compaction changes the marker before it deletes them
         marker = self.marker() or {}
+        if DRAFTED in marker:
+            places = {path.name: path for path in (*files, *self.draft.files(table))}
+            return [places[name] for name in marker[DRAFTED].get(table, ()) if name in places], marker
         if not (merged := marker.get("merged")):
             return files, marker
         folder = table_folder(self.root, table)
@@ -238,7 +261,7 @@ class RunTables:
 
     def drop_records(self) -> None:
         """Delete the tables of records, and keep the derived ones."""
-        for kind in (self.root / "records").glob("*"):
+        for kind in (self._tables_folder / "records").glob("*"):
             remove_tree(self.folder(kind.name))
 
     def clear(self) -> None:
@@ -250,7 +273,11 @@ class RunTables:
 
     def commit(self, **metadata: Any) -> None:
         """Make the run visible to readers. `metadata` is stored in the marker as JSON."""
+        self.write_marker(metadata)
         remove_tree(self.staging)
+
+    def write_marker(self, metadata: Mapping[str, Any]) -> None:
+        """Replace the commit marker in one step."""
         marker = {"schema_version": migrations.TABLES.version, **metadata}
         write_atomic(self._marker_path, json.dumps(marker, default=str))
 
@@ -313,11 +340,13 @@ def _current_schema(table: str) -> pa.Schema:
 
 def table_names(roots: Iterable[AnyPath]) -> list[str]:
     """Return all tables and kinds of records, followed by those that only earlier versions stored in the warehouses."""
-    stored = []
-    for root in roots:
-        stored += [path.name for path in root.glob("*") if path.name in _top_level_tables()]
-        stored += [path.name for path in (root / "records").glob("*") if path.is_dir()]
+    stored = [table for root in roots for table in _stored_tables(root)]
     return list(dict.fromkeys([*TABLES, *records.schemas(), *sorted(stored)]))
+
+
+def _stored_tables(root: AnyPath) -> list[str]:
+    top_level = [path.name for path in root.glob("*") if path.name in _top_level_tables()]
+    return top_level + [path.name for path in (root / "records").glob("*") if path.is_dir()]
 
 
 def common_schema(partitions: Sequence[RunTables], table: str) -> pa.Schema:
@@ -366,32 +395,15 @@ def analysing(run: Run) -> Iterator[None]:
     with locks.exclusive(own.root):
         markers = filter(None, (tables.marker() for tables in own.partitions()))
         earlier_results.keep(run, own.version(), next(markers, None))
-        own.begin_update()
-        try:
-            yield
-        except AnalysisError:
-            with suppress(OSError):
-                own.delete_runs()
-                own.end_update()
-            raise
-        own.end_update()
-
-
-def begin_analysis(run: Run, tables: RunTables) -> str:
-    """Delete the output of earlier analyses, and return the fingerprint to commit. Raises OSError.
-
-    The fingerprint is taken first, so that a run that grows during its analysis counts as changed.
-    """
-    if tables.is_inside(run):
-        Warehouse(tables.root).delete_runs()
-        (run.path / SUMMARY_FILE).unlink(missing_ok=True)
-    tables.clear()
-    tables.report_path(run).unlink(missing_ok=True)
-    return input_fingerprint(run)
+        locks.wait_for_workers(own.root)
+        yield
 
 
 def input_fingerprint(run: Run) -> str:
-    """Return a digest of everything that an analysis depends on. Large files count by size and modification time."""
+    """Return a digest of everything that an analysis depends on. Large files count by size and modification time.
+
+    Take it before the analysis, so that a run that grows meanwhile counts as changed.
+    """
     times = sorted((path.name, path.stat().st_mtime_ns) for path in _input_files(run))
     return f"{_content_digest(run)}-{json_digest(times)[:16]}{analyser.signature()}"
 

@@ -1,8 +1,8 @@
 """Analyse one run in the current process, and commit the result to a warehouse."""
 
-import json
 import math
 from collections import defaultdict
+from collections.abc import Sequence
 from typing import Any
 
 import pyarrow as pa
@@ -10,10 +10,10 @@ import pyarrow as pa
 from roamcast.analysis.captures.signal import write_signals
 from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
-from roamcast.analysis.io import catalog, ingest, runs_table, splits, warehouse
-from roamcast.analysis.io.filesystem import PathLike, write_atomic
+from roamcast.analysis.io import catalog, ingest, replacement, runs_table, splits, warehouse
+from roamcast.analysis.io.filesystem import PathLike
 from roamcast.analysis.io.provenance import as_written, input_files, provenance, user_scenario
-from roamcast.analysis.io.run import SUMMARY_FILE, Run, read
+from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.schema import RUN_TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
@@ -32,35 +32,45 @@ def analyse_run(
     setting: str = "",
     keep_records: bool = True,
     report: bool = False,
+    superseded: Sequence[RunTables] = (),
 ) -> RunResult:
     """Analyse a run without Spark, and replace its `tables` (default: those in the run directory).
 
-    `study` and `setting` name the run in a sweep. Raises AnalysisError, and then leaves the run uncommitted.
+    `study` and `setting` name the run in a sweep. `superseded` is as for `replacement.commit`.
+    Raises AnalysisError, and then keeps the earlier results.
     """
     run = run if isinstance(run, Run) else read(run)
     with file_errors(run.path):
         tables = tables or warehouse.run_tables(run)
-        inputs = warehouse.begin_analysis(run, tables)
-        partitions = splits.partition_files(run.logs, upgrade=run.upgrade)
-        max_gap = uptime.max_report_gap(run)
-        summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
-        network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
-
-        bucket_count = stages.count_buckets(network.ingest)
-        event_files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
-        buckets = defaultdict(list)
-        for kind, path in event_files:
-            for bucket, records in stages.bucket_records(kind, path, bucket_count):
-                buckets[bucket].append((kind, records))
-        evaluated = [stages.evaluate_bucket(network, bucket, buckets.pop(bucket), tables) for bucket in sorted(buckets)]
-
-        signals = write_signals(network.run, network.movement, tables)
-        result = stages.build_result(network, evaluated, signals, tables)
-        commit_result(result, inputs, study=study, setting=setting, keep_records=keep_records, report=report)
+        inputs = warehouse.input_fingerprint(run)
+        with replacement.drafting(tables) as draft:
+            result = _run_stages(run, draft)
+            names = {"study": study, "setting": setting}
+            outputs = complete_draft(result, inputs, **names, keep_records=keep_records, report=report)
+            replacement.commit(run, tables, outputs, superseded)
+    result.tables = tables
     return result
 
 
-def commit_result(
+def _run_stages(run: Run, tables: RunTables) -> RunResult:
+    partitions = splits.partition_files(run.logs, upgrade=run.upgrade)
+    max_gap = uptime.max_report_gap(run)
+    summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
+    network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
+
+    bucket_count = stages.count_buckets(network.ingest)
+    event_files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
+    buckets = defaultdict(list)
+    for kind, path in event_files:
+        for bucket, records in stages.bucket_records(kind, path, bucket_count):
+            buckets[bucket].append((kind, records))
+    evaluated = [stages.evaluate_bucket(network, bucket, buckets.pop(bucket), tables) for bucket in sorted(buckets)]
+
+    signals = write_signals(network.run, network.movement, tables)
+    return stages.build_result(network, evaluated, signals, tables)
+
+
+def complete_draft(
     result: RunResult,
     inputs: str,
     *,
@@ -68,8 +78,8 @@ def commit_result(
     setting: str = "",
     keep_records: bool = True,
     report: bool = False,
-) -> None:
-    """Write the remaining tables and files, and then the commit marker. `inputs` comes from `begin_analysis`."""
+) -> replacement.Outputs:
+    """Write the remaining tables, and return the marker and the report. `inputs` is the run's `input_fingerprint`."""
     run = result.run
     tables = result.tables
     summary = _summary(result)
@@ -94,15 +104,14 @@ def commit_result(
     }
     for table in RUN_TABLES:
         tables.write(table, runs_table.build(table, [catalog.summarize(tables, marker)]).drop_columns("run_id"))
+    page = None
     if report:
         from roamcast.analysis.report import html  # slow to import
 
-        write_atomic(tables.report_path(run), html.render(result))
-    if tables.owns(run):
-        write_atomic(run.path / SUMMARY_FILE, json.dumps(summary, indent=1) + "\n")
+        page = html.render(result)
     if not keep_records:
         tables.drop_records()
-    tables.commit(**marker)
+    return replacement.Outputs(marker, page)
 
 
 def _summary(result: RunResult) -> dict[str, Any]:

@@ -7,10 +7,10 @@ import pandas as pd
 import pytest
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.analysis.io import unfinished, warehouse
+from roamcast.analysis.io import replacement, warehouse
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import arrow_schema
-from roamcast.analysis.io.warehouse import Warehouse, begin_analysis, run_id, run_tables
+from roamcast.analysis.io.warehouse import Warehouse, input_fingerprint, run_id, run_tables
 from roamcast.migrations import tables as migrations
 from roamcast.migrations.formats import NewerFormatError
 from tests.analysis.support.in_memory import record_table
@@ -22,9 +22,9 @@ UPTIME = pd.DataFrame({"node": [3], "cause": [None], "up": [0.0], "down": [9.0],
 def commit_empty(path):
     run = read(path)
     tables = run_tables(run)
-    inputs = begin_analysis(run, tables)
-    tables.write("outcomes", pd.DataFrame())
-    tables.commit(inputs=inputs)
+    with replacement.drafting(tables) as draft:
+        draft.write("outcomes", pd.DataFrame())
+        replacement.commit(run, tables, replacement.Outputs({"inputs": input_fingerprint(run), "summary": {}}, None))
     return tables
 
 
@@ -128,21 +128,6 @@ def test_tables_without_their_outcomes_are_not_current(tmp_path):
     tables = commit_empty(tiny_run(tmp_path / "run"))
     shutil.rmtree(tables.root / "outcomes")
     assert not tables.is_current(read(tmp_path / "run"))
-
-
-def test_an_analysis_begins_without_the_old_report_and_summary_and_leaves_no_rows_if_it_fails(tmp_path):
-    run = read(tiny_run(tmp_path / "run"))
-    outputs = [run.path / "report.html", run.path / "summary.json"]
-    for path in outputs:
-        path.touch()
-    begin_analysis(run, Warehouse(tmp_path / "separate").partition("a"))
-    assert all(path.exists() for path in outputs)
-    with pytest.raises(AnalysisError, match="damaged"), warehouse.analysing(run):
-        assert (run.tables / "outcomes" / unfinished.FILE).is_file()
-        begin_analysis(run, run_tables(run))
-        run_tables(run).write("uptime", UPTIME)
-        raise AnalysisError("damaged")
-    assert not any(path.exists() for path in (*outputs, run.tables))
 
 
 def test_a_warehouse_has_its_stated_version_or_else_that_of_its_earliest_run(tmp_path):

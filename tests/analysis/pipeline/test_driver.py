@@ -32,7 +32,7 @@ def test_outcomes_and_metrics_equal_those_of_the_previous_code(tmp_path, name):
 
 @pytest.mark.expensive
 @pytest.mark.parametrize("after", ["uptime", "outcomes", "runs"])
-def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_path, after):
+def test_a_killed_analysis_keeps_the_earlier_results(tmp_path, after):
     path = tiny_run(tmp_path / "run")
     tables = analyse_run(path).tables
     warehouse = Warehouse(path / "tables")
@@ -41,11 +41,12 @@ def test_a_killed_analysis_leaves_no_partial_run_and_a_rerun_completes_it(tmp_pa
     process.start()
     process.join(120)
     assert process.exitcode == -signal.SIGKILL
-    assert tables.files(after)
-    assert not warehouse.read(after)
-    assert not tables.is_current(read(path))
-    assert not (path / "summary.json").exists()
+    assert tables.draft.files(after)
+    assert warehouse.read("outcomes") == expected
+    assert tables.is_current(read(path))
+    assert (path / "summary.json").exists()
     analyse_run(path)
+    assert not tables.staging.exists()
     assert warehouse.read("outcomes") == expected
 
 

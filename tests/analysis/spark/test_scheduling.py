@@ -90,7 +90,7 @@ def test_a_killed_worker_leaves_no_partial_run_and_a_rerun_completes_it(spark, t
     analyse_runs(spark, runs[:1], warehouse)
     with pytest.raises(AnalysisError, match="worker died"):
         analyse_runs(spark, runs[1:], CrashingWarehouse(warehouse.root))
-    assert len(list(warehouse.root.glob("outcomes/*/*.parquet"))) == 2
+    assert len(list(warehouse.root.glob("**/outcomes/*/*.parquet"))) == 2
     assert len(warehouse.read("outcomes")) == 2
     assert states(analyse_runs(spark, runs, warehouse)) == ["unchanged", "analysed"]
     assert len(warehouse.read("outcomes")) == 4

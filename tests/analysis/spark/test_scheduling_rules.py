@@ -2,13 +2,14 @@
 
 import os
 from contextlib import nullcontext
+from functools import partial
 
 import pandas as pd
 import pytest
 
-from roamcast.analysis.io import unfinished
+from roamcast.analysis.io import replacement, unfinished
 from roamcast.analysis.io.run import read
-from roamcast.analysis.io.warehouse import SWEEP, Warehouse, begin_analysis
+from roamcast.analysis.io.warehouse import SWEEP, Warehouse, input_fingerprint
 from roamcast.analysis.pipeline import driver
 from roamcast.analysis.spark import distributed, scheduling, session, tasks
 from roamcast.analysis.spark.scheduling import analyse_runs
@@ -22,21 +23,17 @@ def analysed(monkeypatch):
     """Collect the folder's name, the plan and the wish for a report of each analysis. That of `damaged` fails."""
     calls = []
 
-    def analyse(plan, run, tables, report):
+    def analyse(plan, run, tables, report, superseded, progress=None):
         calls.append((run.path.name, plan, report))
-        inputs = begin_analysis(run, tables)
-        tables.write("outcomes", pd.DataFrame())
-        if run.path.name == "damaged":
-            raise ValueError("no events")
-        if report:
-            tables.report_path(run).parent.mkdir(exist_ok=True)
-            tables.report_path(run).touch()
-        tables.commit(inputs=inputs, path=str(run.path), summary={"seed": run.seed})
+        marker = {"inputs": input_fingerprint(run), "path": str(run.path), "summary": {"seed": run.seed}}
+        with replacement.drafting(tables) as draft:
+            draft.write("outcomes", pd.DataFrame())
+            if run.path.name == "damaged":
+                raise ValueError("no events")
+            replacement.commit(run, tables, replacement.Outputs(marker, "page" if report else None), superseded)
 
-    monkeypatch.setattr(driver, "analyse_run", lambda run, tables, report: analyse("small", run, tables, report))
-    monkeypatch.setattr(
-        distributed, "analyse_large_run", lambda _, run, tables, report, progress: analyse("large", run, tables, report)
-    )
+    monkeypatch.setattr(driver, "analyse_run", partial(analyse, "small"))
+    monkeypatch.setattr(distributed, "analyse_large_run", lambda _, *given, **named: analyse("large", *given, **named))
     monkeypatch.setattr(tasks, "run_tasks", lambda spark, count, function: list(map(function, range(count))))
     monkeypatch.setattr(session, "running_jobs", nullcontext)
     monkeypatch.setattr(session, "is_local", lambda spark: True)
