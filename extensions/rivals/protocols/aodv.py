@@ -157,11 +157,19 @@ class Aodv(UnicastStrategy):
         return True
 
     def update_neighbor(self, neighbor: int) -> None:
-        self.update_route(neighbor, neighbor, 1, self.known_sequence(neighbor), self.route_timeout)
+        now = self.now()
+        route = self.routes.get(neighbor)
+        if route and now < route.expires_at and (route.next_hop, route.hop_count) == (neighbor, 1):  # the usual case
+            route.expires_at = max(route.expires_at, now + self.route_timeout)
+            self.routes.move_to_end(neighbor)
+        else:
+            self.update_route(neighbor, neighbor, 1, self.known_sequence(neighbor), self.route_timeout)
 
     def keep_active(self, *destinations: int) -> None:
-        for route in filter(None, map(self.active_route, destinations)):
-            route.expires_at = max(route.expires_at, self.now() + self.route_timeout)
+        now = self.now()
+        for route in filter(None, map(self.routes.get, destinations)):
+            if now < route.expires_at:
+                route.expires_at = max(route.expires_at, now + self.route_timeout)
 
     # ---- data packets
     def on_packet(self, packet: DataPacket, sender: int | None, header: None) -> None:
@@ -219,14 +227,15 @@ class Aodv(UnicastStrategy):
         self.call_later(timeout, lambda: self.send_request(destination, buffer, ttl + TTL_INCREMENT, retries))
 
     def request_received(self, sender: int, request: RouteRequest) -> None:
-        if self.now() < self.blacklist.get(sender, -math.inf):
+        now = self.now()
+        if now < self.blacklist.get(sender, -math.inf):
             return
         self.update_neighbor(sender)
         key = request.originator, request.request_id
-        is_duplicate = key in self.requests_seen and self.now() < self.requests_seen[key]
+        is_duplicate = now < self.requests_seen.get(key, -math.inf)
         if is_duplicate or request.originator == self.node or not 0 <= request.hop_count < NET_DIAMETER:
             return
-        self.requests_seen.put(key, self.now() + PATH_DISCOVERY_TIME)
+        self.requests_seen.put(key, now + PATH_DISCOVERY_TIME)
         hop_count = request.hop_count + 1
         lifetime = 2 * NET_TRAVERSAL_TIME - 2 * hop_count * NODE_TRAVERSAL_TIME
         sequence = request.originator_sequence
@@ -238,7 +247,7 @@ class Aodv(UnicastStrategy):
             self.sequence = max(self.sequence, request.destination_sequence)
             self.send_reply(RouteReply(0, self.node, self.sequence, request.originator, to_ms(2 * self.route_timeout)))
         elif route and route.next_hop != sender and route.sequence >= max(request.destination_sequence, 0):  # 6.6.2
-            remaining = to_ms(route.expires_at - self.now())
+            remaining = to_ms(route.expires_at - now)
             self.send_reply(
                 RouteReply(route.hop_count, request.destination, route.sequence, request.originator, remaining)
             )

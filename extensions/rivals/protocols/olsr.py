@@ -17,10 +17,10 @@ All nodes have the default willingness. Left out are multiple interfaces (5), ex
 """
 
 import math
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
+from itertools import chain
 from typing import NamedTuple
 
 from roamcast.node.strategies.strategy import BoundedDict, DataPacket, SendFailure, UnicastStrategy, select_relays
@@ -222,20 +222,26 @@ class Olsr(UnicastStrategy):
     def next_hop(self, destination: int) -> int | None:
         """Search breadth first, in place of a routing table."""
         links = self.symmetric_links()
+        if destination in links:
+            return destination
         neighbors = sorted(links, key=lambda neighbor: self.preference(links[neighbor]), reverse=True)
-        first_hops = {neighbor: neighbor for neighbor in neighbors}  # by the node that they reach
-        frontier = deque(neighbors)
-        while frontier and destination not in first_hops:
-            node = frontier.popleft()
-            if node in links:
-                targets = links[node].neighbors
-            else:
-                message = self.advertised(node)
-                targets = frozenset(message.selectors if message else ())
-            for target in sorted(targets.difference(first_hops, [self.node])):
-                first_hops[target] = first_hops[node]
-                frontier.append(target)
-        return first_hops.get(destination)
+        reached = {self.node, *neighbors}
+        frontier = [(neighbor, links[neighbor].neighbors) for neighbor in neighbors]  # first hops, and where they lead
+        while frontier:
+            for first_hop, targets in frontier:
+                if destination in targets:
+                    return first_hop
+            onward = []
+            for first_hop, targets in frontier:
+                if new := targets - reached:
+                    reached |= new
+                    onward.append((first_hop, self.selectors_of(new)))
+            frontier = onward
+        return None
+
+    def selectors_of(self, nodes: frozenset[int]) -> frozenset[int]:
+        messages = filter(None, map(self.advertised, nodes))
+        return frozenset(chain.from_iterable(message.selectors for message in messages))
 
     def on_packet(self, packet: DataPacket, sender: int | None, header: None) -> None:
         neighbor = self.next_hop(packet.destination)

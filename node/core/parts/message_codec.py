@@ -73,7 +73,7 @@ def _converter(hint: Any, encoding: bool) -> Converter:
     if origin in (Union, UnionType) and len(items) == 1:
         return lambda value: None if value is None else items[0](value)
     if origin is list or (origin is tuple and ... in args):
-        return partial(_sequence, items[0])
+        return partial(_integers if args[0] is int else _sequence, items[0])
     if origin is tuple:
         return partial(_tuple, items)
     if origin in (dict, Mapping):
@@ -100,6 +100,13 @@ def _scalar(kind: type, value: Any) -> Any:
 
 def _sequence(item: Converter, value: Any) -> tuple[Any, ...]:
     return tuple(map(item, _expect(value, (list, tuple), "a list or tuple")))
+
+
+def _integers(item: Converter, value: Any) -> tuple[Any, ...]:
+    """Like `_sequence`, but without a call per item, because lists of node ids fill most routing messages."""
+    if type(value) in (list, tuple) and set(map(type, value)) <= {int}:
+        return tuple(value)
+    return _sequence(item, value)
 
 
 def _tuple(items: list[Converter], value: Any) -> tuple[Any, ...]:
