@@ -16,9 +16,9 @@ def path_for(*inputs: object) -> Path:
     return FOLDER / hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:20]
 
 
-def result(compute: Callable[[], Any], *inputs: object) -> Any:
-    """Return what `compute` has returned for these inputs, as JSON reads it back. Calls it the first time only."""
+def result(compute: Callable[[], Any], *inputs: object, renew: bool = False) -> Any:
+    """Return what `compute` has returned for these inputs, as JSON reads it back. Calls it once, or to `renew` that."""
     path = path_for(*inputs).with_suffix(".json")
-    if not path.exists():
+    if renew or not path.exists():
         path.write_text(json.dumps(compute()))
     return json.loads(path.read_text())

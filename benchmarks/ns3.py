@@ -65,11 +65,12 @@ def run(
     payload: int,
     attributes: Mapping[str, object] = {},
     sample: int = 0,
+    renew: bool = False,
 ) -> Result:
     """Route packets of `payload` bytes by one of PROTOCOLS, with the scenario's movement, range, window and seed.
 
     `attributes` change ns-3's defaults, by names such as "ns3::aodv::RoutingProtocol::EnableHello".
-    The result is kept. Another number as `sample` repeats the run, for another measurement of its CPU time.
+    The result is kept, unless you `renew` it. Each number as `sample` has its own run, and so its own CPU time.
     """
     if protocol not in PROTOCOLS:
         raise ValueError(f"ns-3 has no protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
@@ -92,7 +93,7 @@ def run(
         lines = [f"{time} {source} {destination}\n" for time, source, destination in packets]
         (folder / "packets.txt").write_text("".join(lines))
         movement = (folder / "movement.tcl").read_text()
-        return Result(**kept.result(lambda: _execute(command, folder), command, movement, lines, sample))
+        return Result(**kept.result(lambda: _execute(command, folder), command, movement, lines, sample, renew=renew))
 
 
 def _execute(command: list[str], folder: Path) -> dict[str, Any]:

@@ -28,7 +28,6 @@ HEADING = ["case", "simulator", "delivered, %", "routing load", "mean delay, ms"
 SCRIPT = Path(__file__).with_name("routing.tcl")
 ROUTING_PACKETS = {"aodv": "AODV", "dsdv": "message", "dsr": "DSR"}  # their type in a trace, by protocol
 TEXTBOOK = measured.ROOT / "topologies/ns2-defaults.toml"
-SEEDS = (1, 2, 3, 4, 5)
 # The flows start within this many seconds.
 LATEST_START = 20
 # ns-2 refuses positions outside its area, which is this many meters wide and deep.
@@ -39,6 +38,7 @@ class Case(NamedTuple):
     scenario: Path
     overrides: dict[str, Any]
     tcl: tuple[str, ...]  # the departures from ns-2's defaults
+    seeds: Sequence[int] = range(1, 6)
 
 
 # The hosts, the area and the bit rate are those of Broch et al., MobiCom 1998.
@@ -53,13 +53,11 @@ BROCH = {
 }
 OVERLOAD = BROCH | {"run.duration": 70, "workload.flows": {"count": 25}}
 TWO_MEGABITS = "Mac/802_11 set dataRate_ 2Mb"
-NO_RTS = "Mac/802_11 set RTSThreshold_ 3000"
 CASES = {
     "textbook": Case(TEXTBOOK, {}, ()),
     "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", {}, ()),
     "broch": Case(TEXTBOOK, BROCH, (TWO_MEGABITS,)),
-    "overload": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS,)),
-    "overload-no-rts": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS, NO_RTS)),
+    "overload": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS,), seeds=range(1, 11)),  # whose results vary most
 }
 
 FLOW = """
@@ -170,7 +168,7 @@ def main() -> None:
     which.add_argument("case", nargs="?", choices=CASES)
     which.add_argument("--write", action="store_true")
     parser.add_argument("--protocol", choices=ROUTING_PACKETS, default="aodv")
-    parser.add_argument("--seeds", type=int, nargs="+", default=SEEDS)
+    parser.add_argument("--seeds", type=int, nargs="+")
     parser.add_argument("--set", action="append", default=[], dest="values")
     parser.add_argument("--tcl", action="append", default=[])
     args = parser.parse_args()
@@ -179,7 +177,8 @@ def main() -> None:
     stamp = measured.stamp(load=False)
     rows = []
     for name in [args.case] if args.case else CASES:
-        pairs = [compare(CASES[name], args.protocol, seed, args.values, args.tcl) for seed in args.seeds]
+        case = CASES[name]
+        pairs = [compare(case, args.protocol, seed, args.values, args.tcl) for seed in args.seeds or case.seeds]
         theirs, ours = zip(*pairs, strict=True)
         rows.append([f"`{name}`", "ns-2", *cells(theirs)])
         rows.append(["", "ours", *cells(ours)])
