@@ -304,7 +304,7 @@ def _parse(path: AnyPath, scenario: dict[str, Any], manifest: dict[str, Any]) ->
         deadline=deadline,
         window=(start, stop),
         hosts=dict(enumerate(map(str, hosts.get("names") or range(hosts.get("count", 0))))),
-        area=(float(area[0]), float(area[1])) if area and len(area) == 2 else None,
+        area=(float(area[0]), float(area[1])) if area and len(area) in (2, 3) else None,
         scenario=scenario,
         manifest=manifest,
     )

@@ -2,7 +2,7 @@
 
 import math
 from abc import abstractmethod
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Annotated, ClassVar
 
@@ -24,15 +24,25 @@ def _constant_as_range(value: object) -> object:
     return (value, value) if type(value) in (int, float) else value
 
 
-def _sides_or_corners(value: object, check_sides: ValidatorFunctionWrapHandler) -> object:
-    """Accept [width, height] or [x_min, y_min, x_max, y_max]."""
-    if not isinstance(value, list | tuple) or len(value) == 2:
+def corners(area: Sequence[float]) -> tuple[tuple[float, ...], tuple[float, ...]]:
+    """Return the lowest and the highest corner (m) of a rectangle or a box, given by its sides or by those corners."""
+    if len(area) <= 3:
+        return (0.0,) * len(area), tuple(area)
+    return tuple(area[: len(area) // 2]), tuple(area[len(area) // 2 :])
+
+
+def _sides_or_corners(value: object, check_sides: ValidatorFunctionWrapHandler, dimensions: Sequence[int]) -> object:
+    """Accept the sides, or the lowest and the highest corner, in one of these numbers of dimensions."""
+    if not isinstance(value, list | tuple) or len(value) in dimensions:
         return check_sides(value)
-    if len(value) == 4 and all(type(number) in (int, float) and abs(number) <= MAX_LENGTH for number in value):
-        x_min, y_min, x_max, y_max = map(float, value)
-        if min(x_max - x_min, y_max - y_min) >= MIN_LENGTH:
-            return x_min, y_min, x_max, y_max
+    if len(value) / 2 in dimensions and all(type(one) in (int, float) and abs(one) <= MAX_LENGTH for one in value):
+        if all(high - low >= MIN_LENGTH for low, high in zip(*corners(value))):
+            return tuple(map(float, value))
     hint = "expected [width, height], or [x_min, y_min, x_max, y_max] with each maximum above its minimum"
+    if 3 in dimensions:
+        hint += "; in three dimensions [x, y, z], or [x_min, y_min, z_min, x_max, y_max, z_max]"
+    elif len(value) in (3, 6):
+        hint += '; only "random_waypoint" and "gauss_markov" move in three dimensions'
     raise PydanticCustomError("hint", "{hint}", {"hint": hint})
 
 
@@ -45,8 +55,17 @@ Probability = Annotated[float, Field(ge=0, le=1)]
 Area = Annotated[
     tuple[Length, ...],
     Strict(False),
-    WrapValidator(_sides_or_corners),
+    WrapValidator(lambda value, check_sides: _sides_or_corners(value, check_sides, (2,))),
     Field(description="m: [width, height] from the origin, or the rectangle [x_min, y_min, x_max, y_max]"),
+]
+AreaOrBox = Annotated[
+    tuple[Length, ...],
+    Strict(False),
+    WrapValidator(lambda value, check_sides: _sides_or_corners(value, check_sides, (2, 3))),
+    Field(
+        description="m: [width, height] from the origin, or the rectangle [x_min, y_min, x_max, y_max]; "
+        "in three dimensions [x, y, z], or the box [x_min, y_min, z_min, x_max, y_max, z_max]"
+    ),
 ]
 Speeds = Annotated[
     tuple[Speed, Speed], Strict(False), _OrConstant, Field(description="m/s: a constant, or [min, max]; uniform")
@@ -79,23 +98,30 @@ class Model(BaseModel):
     model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
     seeded: ClassVar[bool] = True  # whether the movement depends on the seed
     scattered: ClassVar[bool] = True  # whether hosts are independent, so that their density predicts the node degree
+    may_fly: ClassVar[bool] = False  # whether the area may be a box
 
     model: str
     area: Area
 
     @property
+    def sides(self) -> tuple[float, ...]:
+        """The lengths (m) of the area along x and y, and along z if it is a box."""
+        return tuple(high - low for low, high in zip(*corners(self.area)))
+
+    @property
     def size(self) -> Pair:
-        """The width and height (m) of the area."""
-        x_min, y_min, x_max, y_max = (0.0, 0.0, *self.area)[-4:]
-        return x_max - x_min, y_max - y_min
+        """The lengths (m) of the area along x and y."""
+        x, y, *_ = self.sides
+        return x, y
 
     def movement(self, count: int, duration: float, seed: int) -> Movement:
-        """Return the 2D movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
+        """Return the movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
         check_size(count, duration)
         self.check(count, duration)
         paths = [path.window(0.0, duration) for path in self._trajectories(count, duration, seed)]
-        if len(self.area) == 4:
-            paths = [replace(path, points=path.points + self.area[:2]) for path in paths]
+        lowest, _ = corners(self.area)
+        if any(lowest):
+            paths = [replace(path, points=path.points + lowest) for path in paths]
         return Movement([str(host) for host in range(count)], paths, duration)
 
     def check(self, count: int, duration: float) -> None:
@@ -111,7 +137,7 @@ class Model(BaseModel):
 
     @abstractmethod
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        """Yield one trajectory per host, covering at least 0 to `duration`, in an area of `size` at the origin."""
+        """Yield one trajectory per host, covering at least 0 to `duration`, in an area of `sides` at the origin."""
 
 
 class SpeedRangeModel(Model):

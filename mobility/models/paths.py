@@ -10,6 +10,7 @@ import numpy as np
 from roamcast.mobility.trajectory import Trajectory
 
 type Pair = tuple[float, float]
+type Point = tuple[float, ...]  # x, y, and z in a box
 type Waypoint = tuple[float, float, float]  # t, x, y
 
 
@@ -21,6 +22,11 @@ def random_streams(count: int, seed: int, purpose: str = "mobility") -> Iterator
 def random_position(stream: Random, area: Pair) -> Pair:
     """Return a uniformly random position in the area."""
     return stream.random() * area[0], stream.random() * area[1]
+
+
+def random_point(stream: Random, sides: Point) -> Point:
+    """Return a uniformly random point in a rectangle or a box."""
+    return tuple([stream.random() * side for side in sides])
 
 
 def steady_speed(stream: Random, speed: Pair) -> float:
@@ -69,18 +75,42 @@ def advance(
 
 def reflected_leg(
     area: Pair, start: Waypoint, heading: float, speed: float, duration: float
-) -> Generator[Waypoint, None, tuple[Waypoint, float]]:
-    """Yield the waypoints after `start` of a leg that is reflected at the border; return its end and final heading."""
+) -> Generator[Waypoint, None, tuple[Waypoint, float, int]]:
+    """Yield the waypoints after `start` of a leg that is reflected at the border.
+
+    Returns its end, its final heading and the number of reflections.
+    """
     t, x, y = start
     end = t + duration
+    reflections = 0
     while True:
         distance, x, y, normal = advance(area, x, y, heading, speed * (end - t))
         if normal is None:
             yield end, x, y
-            return (end, x, y), heading
+            return (end, x, y), heading, reflections
+        reflections += 1
         t = min(t + distance / speed, end)
         heading = (2 * normal + math.pi - heading) % math.tau
         yield t, x, y
+
+
+def with_heights(ground: Trajectory, times: np.ndarray, heights: np.ndarray, ceiling: float) -> Trajectory:
+    """Return a path over the ground with a third coordinate, which is reflected at 0 and at `ceiling`.
+
+    `times` and `heights` (k,) are waypoints without these limits, and cover the time of `ground`.
+    """
+    first = max(int(np.searchsorted(times, ground.times[0], side="right")) - 1, 0)
+    times, heights = times[first:], heights[first:]
+    floors = np.floor(heights / ceiling).astype(np.int64)
+    moments = [ground.times]
+    for leg in np.flatnonzero(np.diff(floors)):
+        low, high = sorted(floors[leg : leg + 2])
+        shares = (np.arange(low + 1, high + 1) * ceiling - heights[leg]) / (heights[leg + 1] - heights[leg])
+        moments.append(times[leg] + shares * (times[leg + 1] - times[leg]))
+    turns = np.unique(np.concatenate(moments).clip(ground.times[0], ground.times[-1]))
+    x, y = (np.interp(turns, ground.times, axis) for axis in ground.points.T)
+    z = ceiling - np.abs(np.interp(turns, times, heights) % (2 * ceiling) - ceiling)
+    return Trajectory(turns, np.column_stack((x, y, z)))
 
 
 def bounce_rate(area: Pair, speed: float) -> float:

@@ -51,6 +51,6 @@ class RandomWalk(SpeedRangeModel):
         yield here
         while True:
             heading = stream.uniform(0.0, math.tau)
-            here, _ = yield from reflected_leg(self.size, here, heading, speed, left if timed else left / speed)
+            here, _, _ = yield from reflected_leg(self.size, here, heading, speed, left if timed else left / speed)
             speed = stream.uniform(*self.speed)
             left = self.modeDelta

@@ -13,12 +13,14 @@ Johnson and Maltz, "Dynamic source routing in ad hoc wireless networks" (1996). 
 import math
 import random
 from collections.abc import Iterator
-from typing import Any, Literal
+from functools import lru_cache
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 from pydantic import Field, model_validator
 
 from roamcast.mobility.models.model import (
+    AreaOrBox,
     ParameterError,
     Pauses,
     SpeedRangeModel,
@@ -27,18 +29,22 @@ from roamcast.mobility.models.model import (
     check_size,
     check_speed,
 )
-from roamcast.mobility.models.paths import Pair, mean_pace, random_position, random_streams, steady_speed
+from roamcast.mobility.models.paths import Pair, Point, mean_pace, random_point, random_streams, steady_speed
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 STARTS = ("steady", "classic", "setdest")
+QUADRATURE_POINTS = 24  # along each side of a box
 MAX_WAYPOINTS = 50_000_000  # of all hosts together, to bound memory
 
 
 class RandomWaypoint(SpeedRangeModel):
     """BonnMotion's RandomWaypoint and SteadyStateRandomWaypoint."""
 
+    may_fly: ClassVar[bool] = True
+
     model: Literal["random_waypoint"] = Field("random_waypoint", description="go somewhere, pause, repeat")
+    area: AreaOrBox
     speed: Speeds = (0.5, 2.0)
     pause: Pauses = (0.0, 30.0)
     start: Literal["steady", "classic", "setdest"] = Field(
@@ -56,22 +62,22 @@ class RandomWaypoint(SpeedRangeModel):
         return table
 
     def check(self, count: int, duration: float) -> None:
-        _check(count, self.size, self.speed, self.pause, duration, self.start)
+        _check(count, self.sides, self.speed, self.pause, duration, self.start)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return iter(random_waypoint(count, self.size, self.speed, self.pause, duration, seed, self.start).trajectories)
+        return iter(random_waypoint(count, self.sides, self.speed, self.pause, duration, seed, self.start).trajectories)
 
 
 def random_waypoint(
     count: int,
-    area: tuple[float, float],
+    area: Point,
     speed: tuple[float, float],
     pause: tuple[float, float],
     duration: float,
     seed: int,
     start: str | None = None,
 ) -> Movement:
-    """Move `count` hosts in [0, w] x [0, h] m, speeds uniform in `speed` m/s, pauses uniform in `pause` s.
+    """Move `count` hosts in a rectangle or box with the sides `area` (m). `speed` (m/s) and `pause` (s) are uniform.
 
     Each host has its own random stream, keyed by (seed, "mobility", host): adding hosts or time does
     not change how the others move. `start` defaults to "steady", or to "setdest" if the minimum speed is 0.
@@ -83,7 +89,7 @@ def random_waypoint(
     return Movement([str(host) for host in range(count)], trajectories, duration)
 
 
-def _check(count: int, area: Pair, speed: Pair, pause: Pair, duration: float, start: str) -> None:
+def _check(count: int, area: Point, speed: Pair, pause: Pair, duration: float, start: str) -> None:
     check_size(count, duration)
     if not all(0 < side < math.inf for side in area):
         raise ParameterError("area", str(area), "expected both sides above 0 m")
@@ -106,8 +112,10 @@ def _check(count: int, area: Pair, speed: Pair, pause: Pair, duration: float, st
         )
 
 
-def mean_leg(area: tuple[float, float]) -> float:
-    """Return the mean distance (m) of two uniform points in a rectangle (Ghosh 1951)."""
+def mean_leg(area: Point) -> float:
+    """Return the mean distance (m) of two uniform points in a rectangle (Ghosh 1951) or in a box."""
+    if len(area) == 3:
+        return _mean_leg_in_box(tuple(area))
     a, b = area
     if max(area) > 1e5 * min(area):  # practically a line, for which the terms below cancel to noise
         return max(area) / 3
@@ -120,22 +128,32 @@ def mean_leg(area: tuple[float, float]) -> float:
     ) / 15
 
 
-def moving_share(area: tuple[float, float], speed: tuple[float, float], pause: tuple[float, float]) -> float:
+@lru_cache(maxsize=4)
+def _mean_leg_in_box(sides: Point) -> float:
+    """Integrate numerically. Along a side of length 1, the two points differ by u with the density 2 (1 - u)."""
+    nodes, weights = np.polynomial.legendre.leggauss(QUADRATURE_POINTS)
+    shares = (nodes + 1) / 2
+    weights = weights * (1 - shares)
+    x, y, z = np.meshgrid(*(side * shares for side in sides), sparse=True, indexing="ij")
+    return float(np.sqrt(x**2 + y**2 + z**2) @ weights @ weights @ weights)
+
+
+def moving_share(area: Point, speed: tuple[float, float], pause: tuple[float, float]) -> float:
     """Return the share of time during which a host moves, in the steady state."""
     moving = mean_leg(area) * mean_pace(speed)
     return moving / (moving + (pause[0] + pause[1]) / 2)
 
 
-def mean_speed(area: tuple[float, float], speed: tuple[float, float], pause: tuple[float, float]) -> float:
+def mean_speed(area: Point, speed: tuple[float, float], pause: tuple[float, float]) -> float:
     """Return the mean speed (m/s) over time in the steady state, pauses counted as 0."""
     return moving_share(area, speed, pause) / mean_pace(speed)
 
 
-def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, duration: float, start: str) -> Trajectory:
+def trajectory(stream: random.Random, area: Point, speed: Pair, pause: Pair, duration: float, start: str) -> Trajectory:
     """Return one path from 0 to at least `duration`. The parameters are those of `random_waypoint`, unchecked."""
-    target: Pair | None
+    target: Point | None
     if start != "steady":
-        position = random_position(stream, area)
+        position = random_point(stream, area)
         target = None
         leg_speed = 0.0
         initial_pause = stream.uniform(*pause) if start == "setdest" else 0.0
@@ -150,7 +168,7 @@ def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, dura
         points.append(position)
     while t < duration:
         if target is None:
-            target = random_position(stream, area)
+            target = random_point(stream, area)
             leg_speed = stream.uniform(*speed)
         if not leg_speed:
             break
@@ -169,19 +187,19 @@ def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, dura
 
 
 def _steady_state(
-    stream: random.Random, area: Pair, speed: Pair, pause: Pair
-) -> tuple[Pair, float, Pair | None, float]:
+    stream: random.Random, area: Point, speed: Pair, pause: Pair
+) -> tuple[Point, float, Point | None, float]:
     """Draw the position, the residual pause (s), and a moving host's destination and speed (m/s)."""
     if stream.random() >= moving_share(area, speed, pause):
         # a random instant falls into a pause with a probability proportional to its length
         length = math.sqrt(pause[0] ** 2 + stream.random() * (pause[1] ** 2 - pause[0] ** 2))
-        return random_position(stream, area), length * stream.random(), None, 0.0
+        return random_point(stream, area), length * stream.random(), None, 0.0
     diagonal = math.hypot(*area)
     while True:  # likewise for legs, by rejection sampling
-        origin = random_position(stream, area)
-        target = random_position(stream, area)
+        origin = random_point(stream, area)
+        target = random_point(stream, area)
         if stream.random() * diagonal < math.dist(origin, target):
             break
     along = stream.random()
-    position = origin[0] + along * (target[0] - origin[0]), origin[1] + along * (target[1] - origin[1])
+    position = tuple(begin + along * (end - begin) for begin, end in zip(origin, target))
     return position, 0.0, target, steady_speed(stream, speed)

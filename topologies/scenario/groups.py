@@ -13,7 +13,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.models import MODELS
-from roamcast.mobility.models.model import Area
+from roamcast.mobility.models.model import AreaOrBox, corners
 from roamcast.topologies.scenario.schema.groups import MAX_GROUP_SIZE, Group
 from roamcast.topologies.scenario.schema.mobility import Static, Trace, kind_of
 from roamcast.topologies.scenario.schema.run import Hosts
@@ -90,27 +90,40 @@ def names_beside_trace(hosts: Table, trace_names: Sequence[str], count: int) -> 
 def inherit_area(groups: object, mobility: object) -> None:
     """Give the area of [mobility] to each group's model that has none. Both tables are unvalidated.
 
-    If only the groups have areas, [mobility] first gets the rectangle around them.
+    If only the groups have areas, [mobility] first gets the rectangle around them. A model that cannot fly gets the
+    rectangle below a box.
     """
     if isinstance(mobility, dict) and "area" not in mobility and kind_of(mobility) in MODELS:
         if area := _enclosing_area(groups):
             mobility["area"] = area
     if isinstance(mobility, dict) and "area" in mobility:
         for group in subtables(groups).values():
-            if kind_of(group.get("mobility")) in MODELS:
-                group["mobility"].setdefault("area", mobility["area"])
+            if model := MODELS.get(kind_of(group.get("mobility")) or ""):
+                area = mobility["area"] if model.may_fly else _footprint(mobility["area"])
+                group["mobility"].setdefault("area", area)
+
+
+def _footprint(area: object) -> object:
+    """Return the rectangle below an unvalidated box. Any other value stays as it is."""
+    match area:
+        case [x, y, _]:
+            return [x, y]
+        case [x_min, y_min, _, x_max, y_max, _]:
+            return [x_min, y_min, x_max, y_max]
+    return area
 
 
 def _enclosing_area(groups: object) -> list[float] | None:
     """Return the rectangle around the valid areas of unvalidated groups, or None if there are none."""
-    corners = []
+    rectangles = []
     for group in subtables(groups).values():
         with suppress(ValidationError):  # the schema reports it
-            area = TypeAdapter(Area).validate_python(subtables(group).get("mobility", {}).get("area"))
-            corners.append((0.0, 0.0, *area)[-4:])
-    if not corners:
+            area = TypeAdapter(AreaOrBox).validate_python(subtables(group).get("mobility", {}).get("area"))
+            lowest, highest = corners(area)
+            rectangles.append((*lowest[:2], *highest[:2]))
+    if not rectangles:
         return None
-    x_min, y_min, x_max, y_max = zip(*corners)
+    x_min, y_min, x_max, y_max = zip(*rectangles)
     return [min(x_min), min(y_min), max(x_max), max(y_max)]
 
 

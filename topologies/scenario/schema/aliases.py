@@ -16,7 +16,8 @@ _HINTS = {
     "ignore": "leave it out, because this model can start in its steady state",
     "initGauss": "leave it out, because initial speeds are always uniform",
     **dict.fromkeys(("inputX", "inputY"), "use x and y"),
-    **dict.fromkeys(("J", "z", "dim", "circular"), "leave it out, because models always use a 2D rectangle"),
+    **dict.fromkeys(("J", "z", "dim"), "leave it out; for a height, give area = [x, y, z]"),
+    "circular": "leave it out, because models always use a rectangle",
     **dict.fromkeys(("speedMean", "speedDelta"), "use speed = [speedMean - speedDelta, speedMean + speedDelta]"),
     **dict.fromkeys(("pauseMean", "pauseDelta"), "use pause = [pauseMean - pauseDelta, pauseMean + pauseDelta]"),
 }

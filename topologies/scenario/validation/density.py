@@ -47,10 +47,10 @@ def _pairs_of_mobility(scenario: Scenario, reach: float) -> float:
 
 
 def _pairs_in_area(count: int, model: Model, reach: float) -> float:
-    """Return a low estimate: the hosts are spread evenly, and each hears only the square that fits into its range."""
-    half_side = reach / math.sqrt(2)
+    """Return a low estimate: the hosts are spread evenly, and each hears only the square or cube within its range."""
+    half_side = reach / math.sqrt(len(model.sides))
     share = 1.0
-    for length in model.size:
+    for length in model.sides:
         if length > half_side:
             share *= 1 - (1 - half_side / length) ** 2
     return math.comb(count, 2) * share
