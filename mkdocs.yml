@@ -55,6 +55,7 @@ nav:
           - how-to/simulate/advice.md
           - how-to/simulate/compile.md
           - how-to/simulate/plugins.md
+          - how-to/simulate/test-parts.md
       - Emulation:
           - how-to/emulate/mininet.md
           - how-to/emulate/access-points.md

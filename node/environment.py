@@ -11,7 +11,7 @@ from typing import Protocol
 
 from roamcast.node.mypyc import mypyc_attr
 from roamcast.node.storage import Storage
-from roamcast.node.types import Address, NodeId, SendFailure
+from roamcast.node.types import Address, BatteryStatus, NodeId, SendFailure
 
 
 class Timer(Protocol):
@@ -44,6 +44,14 @@ class Runtime:
 
     def locate(self, node: NodeId) -> tuple[float, float] | None:
         """Return any host's x and y (m). Only an emulated world knows them."""
+        return None
+
+    def battery(self) -> BatteryStatus | None:
+        """Return the state of this host's battery. Only an emulated world knows it."""
+        return None
+
+    def queued_frames(self) -> int | None:
+        """Return the number of frames that this host's radio has yet to finish. Only an emulated world knows it."""
         return None
 
 
@@ -99,6 +107,12 @@ class EnvironmentWrapper(Environment):
 
     def locate(self, node: NodeId) -> tuple[float, float] | None:
         return self._env.locate(node)
+
+    def battery(self) -> BatteryStatus | None:
+        return self._env.battery()
+
+    def queued_frames(self) -> int | None:
+        return self._env.queued_frames()
 
     def broadcast(self, datagram: bytes) -> None:
         self._env.broadcast(datagram)

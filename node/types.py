@@ -6,7 +6,8 @@ from enum import Enum
 from functools import lru_cache
 from typing import NamedTuple, final
 
-NodeId = int  # 0 <= id < 2**32, unique in a network
+NodeId = int  # from 0 to MAX_NODE_ID, unique in a network
+MAX_NODE_ID = 2**32 - 1
 Epoch = int  # 1 <= epoch < 2**32; random at every start of a real node, so epochs have no order
 type Route = tuple[NodeId, ...]
 Address = bytes  # on a routed network: the IPv4 address and UDP port (schema/seeds.py)
@@ -23,10 +24,21 @@ class SendFailure(Enum):
     Attributes:
         NO_ACK: The recipient did not acknowledge the message, or was never heard. The link is probably broken.
         QUEUE_FULL: A queue was full, or the message waited in it for a second. The link may still work.
+        NO_ROUTE: A search for a distant broker has not found it.
+        TOO_LONG: The message exceeds the size limit, and was not sent.
     """
 
     NO_ACK = "no_ack"
     QUEUE_FULL = "queue_full"
+    NO_ROUTE = "no_route"
+    TOO_LONG = "too_long"
+
+
+class BatteryStatus(NamedTuple):
+    """The energy that is left in a host's battery."""
+
+    joules: float
+    share: float  # of the battery at the start of the run, from 0 to 1
 
 
 class Peer(NamedTuple):

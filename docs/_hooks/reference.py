@@ -444,7 +444,8 @@ GENERATORS = {
         *("BaseStrategy", "MeshStrategy", "UnicastStrategy", "SubscriptionStrategy", "Event", "DataPacket"),
         *("SendFailure", "Subscribers", "BoundedDict", "select_relays"),
     ),
-    "part-class": lambda: _api("roamcast.node.parts", "Part"),
+    "part-class": lambda: _api("roamcast.node.parts", "Part", "BatteryStatus", "QueueStatus"),
+    "api-testing": lambda: _api("roamcast.testing", "Network"),
     "repair-classes": lambda: _api(
         "roamcast.node.repair", "Repair", "Search", "Candidate", "RouteRequest", "NeighborStatus"
     ),

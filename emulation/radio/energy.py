@@ -8,6 +8,7 @@ from functools import partial
 
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Scheduler
+from roamcast.node.types import BatteryStatus
 from roamcast.topologies import Scenario
 
 RESOLUTION = 1e-3  # s by which a radio may outlast its battery
@@ -49,9 +50,19 @@ class EnergyMeter:
             battery = self._batteries.get(host)
             self._record("radio_time", host=host, transmit=transmit, receive=receive, idle=idle, battery=battery)
 
-    def _check_battery(self, host: int) -> None:
+    def battery(self, host: int) -> BatteryStatus | None:
+        """Return the present state of a host's battery, or None if it has none."""
+        if host not in self._batteries:
+            return None
+        left = self._left(host)
+        return BatteryStatus(left, left / self._batteries[host])
+
+    def _left(self, host: int) -> float:
         used = sum([power * seconds for power, seconds in zip(self._powers, self._medium.radio_time(host))])
-        left = self._batteries[host] - used
+        return max(self._batteries[host] - used, 0.0)
+
+    def _check_battery(self, host: int) -> None:
+        left = self._left(host)
         if left > 0:  # it lasts at least as long as at the highest power
             delay = max(left / max(self._powers), RESOLUTION)
             self._scheduler.call_at(self._scheduler.now() + delay, partial(self._check_battery, host))

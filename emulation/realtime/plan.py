@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Protocol
 from roamcast.emulation import addresses
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats, allocate_stats
+from roamcast.emulation.realtime.gauges import Gauges
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.medium.stations import Stations
 from roamcast.emulation.records import AppendOnlyFile
@@ -161,11 +162,13 @@ class Plan:
     medium: ProcessStats = field(init=False)
     positions: ProcessStats = field(init=False)
     supervisor: ProcessStats = field(init=False)
+    gauges: Gauges = field(init=False)
     poll: select.epoll = field(init=False)  # the medium's; created early because select() needs a number below 1024
 
     def __post_init__(self) -> None:
         self.churn = churn(self.scenario.all_faults(), self.movement)
         self.poll = select.epoll()
+        self.gauges = Gauges(self.hosts)
         *self.nodes, self.medium, self.positions, self.supervisor = allocate_stats(self.hosts + 3)
 
     @property

@@ -93,7 +93,8 @@ class BaseBroker(Node):
             endpoint=endpoint, neighbors=self.neighbors, transport=transport, last_signal=self.qualities.last_signal
         )
         services.load = self.load.share
-        self.parts = PartHost(services)
+        services.waiting = lambda: self.links.waiting() + self.source_router.waiting()
+        self.parts = PartHost(services, self.source_router)
 
         # Protocols. Those that the settings turn off are None.
         self.core = core = self.core_class(

@@ -20,7 +20,7 @@ from roamcast.node.host.reactor import Callback, CallbackGroup
 from roamcast.node.host.recording.logs import RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.storage.memory import Disk, MemoryStorage
-from roamcast.node.types import Address, Epoch, NodeId
+from roamcast.node.types import Address, BatteryStatus, Epoch, NodeId
 from roamcast.node.util.ratelimit import Rate, RateLimiter, TokenBucket
 
 FLUSH_INTERVAL = 0.5  # s between writes of the records, after which they survive a kill
@@ -97,9 +97,17 @@ class HostEnvironment(Environment):
         self.on_shared_id: Callable[[], object] | None = None  # called when another node is found to have this id
         self.on_broker_lost: Callable[[NodeId], object] | None = None  # a roaming client's broker has fallen silent
         self.location_service: Callable[[NodeId, float], tuple[float, float] | None] | None = None  # of an emulation
+        self.battery_gauge: Callable[[], BatteryStatus | None] = lambda: None  # likewise
+        self.queue_gauge: Callable[[], int | None] = lambda: None  # likewise
 
     def locate(self, node: NodeId) -> tuple[float, float] | None:
         return None if self.location_service is None else self.location_service(node, self._now)
+
+    def battery(self) -> BatteryStatus | None:
+        return self.battery_gauge()
+
+    def queued_frames(self) -> int | None:
+        return self.queue_gauge()
 
     def tick(self) -> float:
         """Advance now() and return it. Call this before each input; time stands still while the input is handled."""

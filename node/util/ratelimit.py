@@ -54,6 +54,8 @@ LIMITS: Mapping[str, Limit] = {
     "handoff_requests": Limit(per_neighbor=Rate(256, 32)),
     "solicitations": Limit(total=Rate(16, 1)),  # of a roaming client whose carrier or link keeps failing
     "solicitation_answers": Limit(total=Rate(16, 8)),
+    # Parts
+    "route_queries": Limit(per_neighbor=Rate(64, 16)),  # each is a flood
     # Planned exchanges
     "scout_replies": Limit(total=Rate(20, 20)),
     "discovery_requests": Limit(per_neighbor=Rate(16, 4)),

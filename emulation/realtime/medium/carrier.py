@@ -13,13 +13,14 @@ from typing import NamedTuple, Protocol
 from roamcast.emulation.radio.energy import EnergyMeter
 from roamcast.emulation.radio.frame import Capture, Frame
 from roamcast.emulation.radio.medium import Medium
-from roamcast.emulation.realtime import probe, virtual
+from roamcast.emulation.realtime import gauges, probe, virtual
 from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.fidelity import ProcessStats
 from roamcast.emulation.realtime.medium.frame_log import FrameLog
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.mobility import Movement
+from roamcast.node.schema import config
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 READ_BYTES = 4096  # enough for an MTU of 1500 plus headers
@@ -115,6 +116,8 @@ class RadioModel:
             tried=None if self._frame_log is None else self._frame_log.tried,
         )
         self._energy = EnergyMeter(plan.scenario, scheduler, self.air, context.record, context.battery_empty)
+        if layout is None and config.selected_plugins(scenario.node.model_dump()):  # no built-in part reads them
+            self._update_gauges()
         self._active = self.air
         self._clock = scheduler  # of the active medium
         for descriptor in self._hosts:
@@ -210,6 +213,12 @@ class RadioModel:
     def _heartbeat(self) -> None:
         """Sample the medium's lateness. Missed heartbeats are caught up, so a stall counts for its full length."""
         self._scheduler.call_at(self._scheduler.now() + HEARTBEAT, self._heartbeat)
+
+    def _update_gauges(self) -> None:
+        plan = self._context.plan
+        for host in range(plan.hosts):
+            plan.gauges.update(host, self._energy.battery(host), len(self.air.queued(host)))
+        self._scheduler.call_at(self._scheduler.now() + gauges.INTERVAL, self._update_gauges)
 
     def _track_lateness(self, record: Callable[..., None], stats: ProcessStats) -> Callable[..., None]:
         """Wrap `record` to measure the lateness of link changes."""

@@ -22,7 +22,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.roaming_node import RoamingNode
 from roamcast.node.storage.memory import Disk, MemoryStorage
-from roamcast.node.types import SendFailure
+from roamcast.node.types import BatteryStatus, SendFailure
 from roamcast.topologies.scenario.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
@@ -40,7 +40,7 @@ class SimEnvironment(Environment):
         self._medium = simulation.medium
         self._underlay = simulation.underlay
         self._source = simulation.sources[host]
-        self._movement = simulation.movement
+        self._simulation = simulation
 
     def now(self) -> float:
         return self._clock.time
@@ -49,7 +49,13 @@ class SimEnvironment(Environment):
         self._record(kind, **fields)
 
     def locate(self, node: int) -> tuple[float, float] | None:
-        return positions.locate(self._movement, node, self._clock.time)
+        return positions.locate(self._simulation.movement, node, self._clock.time)
+
+    def battery(self) -> BatteryStatus | None:
+        return self._simulation.battery_of(self.host)
+
+    def queued_frames(self) -> int | None:
+        return len(self._medium.queued(self.host))
 
     def broadcast(self, datagram: bytes) -> None:
         self._medium.transmit(self.host, None, datagram)
@@ -108,6 +114,7 @@ class Simulation:
         self.config = config
         self.recorders = recorders
         self.movement = movement
+        self.battery_of: Callable[[int], BatteryStatus | None] = lambda host: None
         self._record = world_record
         self._make_broker = make_broker
         self._configs = [own_configs.get(host, config) for host in range(len(movement.names))]
@@ -187,6 +194,11 @@ class Simulation:
         if broker is not None:
             broker.flush_records()  # the counters belong to the measurement, which does not crash
             self._shut_down(host, "crash", self.medium.host_down)
+
+    def follow(self, movement: Movement) -> None:
+        """Replace the hosts' movement from now on."""
+        self.movement = movement
+        self.medium.follow(movement)
 
     def power_off(self, host: int) -> None:
         """Crash a host, and keep it down for the rest of the run."""

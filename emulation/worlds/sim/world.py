@@ -93,6 +93,7 @@ class ScenarioSimulation:
         for edge in scenario.run.window:  # so that no traffic record lies partly within the window
             clock.call_at(edge, self.simulation.flush_node_records)
         self._energy = EnergyMeter(scenario, clock, self.simulation.medium, record, self.simulation.power_off)
+        self.simulation.battery_of = self._energy.battery
         self.workload = Driver(
             clock,
             scenario.workload,

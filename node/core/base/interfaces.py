@@ -126,6 +126,10 @@ class Neighborhood(Component):
         """Return the arrival time (s) of the node's latest datagram, or minus infinity."""
         return -math.inf
 
+    def beacon_sequence(self, node: NodeId) -> int | None:
+        """Return the sequence number of the node's latest beacon, or None if it is unknown."""
+        return None
+
     def hears_us(self, node: NodeId) -> bool:
         """Return whether a node's beacons arrive and have not shown the link to be one-way. The link may be new."""
         return False

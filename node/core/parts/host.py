@@ -5,9 +5,10 @@ from typing import Any
 
 from roamcast.node import wire
 from roamcast.node.core.base.component import Component
-from roamcast.node.core.parts import message_codec
+from roamcast.node.core.base.interfaces import SourceRouting
+from roamcast.node.core.parts import distant, message_codec
 from roamcast.node.core.parts.part import NodeServices, Part
-from roamcast.node.types import NodeId, Peer, Route
+from roamcast.node.types import Peer, Route
 
 
 class PartHost(Component):
@@ -17,15 +18,20 @@ class PartHost(Component):
         parts: In the order of their creation.
     """
 
-    def __init__(self, services: NodeServices) -> None:
+    def __init__(self, services: NodeServices, router: SourceRouting | None = None) -> None:
+        """With a `router`, the parts can send to distant brokers."""
         super().__init__()
+        self._distant: distant.DistantSender | None = None
+        if router is not None and services.transport is not None:
+            self._distant = distant.DistantSender(services.endpoint, services.neighbors, services.transport, router)
+            services.send_distant = self._distant.send
         self.parts: list[Part] = []
         self._services = services
         self._beaconing: list[Part] = []
         self._located: list[Part] = []
         self._receivers: dict[str, tuple[Part, type]] = {}  # by a message's name on the wire
         self.hop_handlers = {wire.StrategyControl: self._on_hop_message}
-        self.routed_handlers = {wire.StrategyControl: self._on_routed_message}
+        self.routed_handlers = {wire.StrategyControl: self._received}
 
     def add(self, part: Part, purpose: str, random: Random) -> None:
         """Provide a part's services. Raises TypeError for a wrong declaration in its class body.
@@ -81,21 +87,28 @@ class PartHost(Component):
     def overheard(self, sender: Peer, envelope: wire.StrategyControl) -> None:
         """Handle a message at a roaming client, which ignores those that brokers send to each other."""
         if envelope.kind in self._receivers:
-            self._received(sender.node, envelope)
+            self._on_hop_message(sender, envelope)
+
+    def routed_message(self, route: Route, message: wire.Message) -> None:
+        """Handle an acknowledged message at a roaming client."""
+        if isinstance(message, wire.StrategyControl):
+            self._received(route, message)
 
     def _on_hop_message(self, sender: Peer, envelope: wire.StrategyControl) -> None:
-        self._received(sender.node, envelope)
+        self._received((sender.node, self._services.endpoint.local.node), envelope)
 
-    def _on_routed_message(self, route: Route, envelope: wire.StrategyControl) -> None:
-        self._received(route[-2], envelope)
-
-    def _received(self, sender: NodeId, envelope: wire.StrategyControl) -> None:
+    def _received(self, route: Route, envelope: wire.StrategyControl) -> None:
         if envelope.kind not in self._receivers:
-            self._services.endpoint.dropped("misplaced")
+            if self._distant is not None and self._receivers and distant.is_own(envelope):
+                self._distant.received(route, envelope)
+            else:
+                self._services.endpoint.dropped("misplaced")
             return
         part, cls = self._receivers[envelope.kind]
         message = message_codec.decode(cls, envelope.data)
         if message is None:
             self._services.endpoint.dropped("field")
-        else:
-            part.on_message(sender, message)
+            return
+        if self._distant is not None and len(route) > 2:
+            self._distant.confirm(route, envelope)
+        part.on_message(route[0], message)

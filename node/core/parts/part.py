@@ -5,18 +5,18 @@ import math
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import partial
 from random import Random
 from types import SimpleNamespace
-from typing import Any, ClassVar, Protocol
+from typing import Any, ClassVar, NamedTuple, Protocol
 
 from roamcast.node import wire
-from roamcast.node.config import NodeConfig
+from roamcast.node.config import settings_of
 from roamcast.node.core.base.interfaces import LocalNode, Neighborhood
 from roamcast.node.core.parts import declarations, message_codec
 from roamcast.node.environment import Timer
 from roamcast.node.schema.plugins import PluginError
-from roamcast.node.types import NodeId, SendFailure
+from roamcast.node.types import BatteryStatus, NodeId, SendFailure
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer
 
@@ -33,6 +33,13 @@ class Transport(Protocol):
     ) -> bool: ...
 
 
+class QueueStatus(NamedTuple):
+    """What a host has yet to send."""
+
+    messages: int  # that wait in the node for their turn on a link; the fragments of a long unicast count singly
+    frames: int | None  # in the radio's queue, with the one being sent; None outside Roamcast's radio model
+
+
 @dataclass(kw_only=True)
 class NodeServices:
     """What a node shares among its parts."""
@@ -43,6 +50,8 @@ class NodeServices:
     last_signal: Callable[[NodeId], float | None] = lambda node: None  # dBm
     position: tuple[float, float] | None = None  # m
     load: Callable[[], float | None] = lambda: None
+    waiting: Callable[[], int] = lambda: 0  # see `QueueStatus.messages`
+    send_distant: Callable[[NodeId, wire.StrategyControl, Callable[[SendFailure], None] | None], None] | None = None
 
 
 def _require_function(service: str, action: object) -> None:
@@ -68,11 +77,6 @@ def _plain(value: Any) -> Any:
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     return value if value is None or isinstance(value, int) else str(value)
-
-
-@lru_cache(maxsize=64)  # a simulation builds thousands of nodes with the same settings
-def _settings(config: NodeConfig) -> dict[str, Any]:
-    return config.settings()
 
 
 class Part:
@@ -119,7 +123,7 @@ class Part:
         return ()
 
     def on_message(self, sender: int, message: Any) -> None:
-        """Called for each received instance of `messages`. The sender need not be a neighbor to get an answer."""
+        """Called for each received instance of `messages`. `sender` is where it began, and need not be a neighbor."""
 
     # ---- services
     def now(self) -> float:
@@ -168,6 +172,20 @@ class Part:
         self.__require("neighbors")
         return self.__node.load()
 
+    def battery_status(self) -> BatteryStatus | None:
+        """Return the energy left in this host's battery, or None if the scenario gives it none, and on a real host.
+
+        In the worlds that run in real time, the reading is up to 20 ms old.
+        """
+        return self.__env.battery()
+
+    def queue_status(self) -> QueueStatus:
+        """Return the lengths of this host's send queues, which all its protocols share.
+
+        In the worlds that run in real time, `frames` is up to 20 ms old.
+        """
+        return QueueStatus(self.__node.waiting(), self.__env.queued_frames())
+
     def last_signal(self, node: int) -> float | None:
         """Return the signal strength (dBm) of a node's latest frame. Needs "signal" in `uses`.
 
@@ -201,8 +219,26 @@ class Part:
         If it fails, `on_failure` is called later with a `SendFailure`. Without `retransmit`, the radio reports that in
         `sim`, as in ns-2 and ns-3. Other worlds have no such report, so there `on_failure` implies `retransmit`.
         """
-        if envelope := self.__wrap(message):
+        if envelope := self.__wrap(message, on_failure):
             self.__radio().send(neighbor, envelope, retransmit, on_failure)
+
+    def send_routed(self, broker: int, message: Any, on_failure: Callable[[SendFailure], None] | None = None) -> None:
+        """Send a message to a broker at any distance. Needs "neighbors" in `uses`. Raises ValueError like `send`.
+
+        The node floods a query for a route, unless one has worked within the last 2 s. The message arrives at most
+        once, and may overtake an earlier one. Unless the broker confirms it, `on_failure` is called within a few
+        seconds. A roaming client reaches only the brokers in its range.
+        """
+        self.__require("neighbors")
+        if not (envelope := self.__wrap(message, on_failure)):
+            return
+        if broker == self.node:
+            copy = message_codec.decode(type(message), envelope.data)
+            self.call_later(0.0, partial(self.on_message, broker, copy))
+        elif self.__node.send_distant is None:
+            self.__radio().send(broker, envelope, True, on_failure)
+        else:
+            self.__node.send_distant(broker, envelope, on_failure)
 
     def count(self, name: str, amount: float = 1) -> None:
         """Add to a counter. Raises ValueError unless `name` is in `counters` and `amount` is finite.
@@ -256,7 +292,7 @@ class Part:
         """
         declarations.check(type(self), self._offered_services)
         self.node, self.epoch = node.endpoint.local
-        self.parameters = SimpleNamespace(**_settings(node.endpoint.config))
+        self.parameters = SimpleNamespace(**settings_of(node.endpoint.config))
         self.random = random
         # Mangled names, so that the attributes of plug-ins cannot collide with them.
         self.__node = node
@@ -305,7 +341,9 @@ class Part:
         assert self.__node.transport is not None, "a part's messages need a radio"
         return self.__node.transport
 
-    def __wrap(self, message: Any) -> wire.StrategyControl | None:
+    def __wrap(
+        self, message: Any, on_failure: Callable[[SendFailure], None] | None = None
+    ) -> wire.StrategyControl | None:
         name = type(message).__name__
         if name not in self.__names:
             raise ValueError(f"{name} is not in {type(self).__name__}.messages")
@@ -313,4 +351,6 @@ class Part:
             return wire.StrategyControl(self.__names[name], message_codec.encode(message))
         except wire.TooLong as error:  # not raised, because neighbors can inflate the state that a message reports
             self.__node.endpoint.limiter.limit_reached("strategy_message_bytes", message_codec.MAX_BYTES, str(error))
+            if on_failure is not None:
+                self.__env.call_later(0.0, partial(on_failure, SendFailure.TOO_LONG))
             return None

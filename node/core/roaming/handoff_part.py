@@ -68,6 +68,7 @@ class ClientSessions(Protocol):
 
     @property
     def by_client(self) -> Mapping[NodeId, Session]: ...
+    def is_client(self, node: NodeId) -> bool: ...
     def end(self, session: Session, reason: str) -> None: ...
 
 
@@ -77,8 +78,8 @@ class HandoffProtocol(Part):
     Whatever it decides, no event is delivered twice, and one that has been overtaken is marked as late.
 
     It exchanges messages with the same part on other brokers, and with the `BrokerSelection` of clients in range. Both
-    classes must list the message. One for a client is sent once, and only if this broker has heard the client.
-    `on_failure` is not called for it.
+    classes must list the message. To a broker that is no neighbor, `send` acts as `send_routed`. A message for a client
+    is sent once, unless it has `on_failure`.
     """
 
     # ---- what it is told
@@ -142,8 +143,10 @@ class HandoffProtocol(Part):
     ) -> None:
         if neighbor in self.neighbors:
             super().send(neighbor, message, retransmit, on_failure)
-        else:  # a client acknowledges nothing outside its channel
-            super().send(neighbor, message, retransmit=False)
+        elif self.__sessions.is_client(neighbor):
+            super().send(neighbor, message, on_failure is not None, on_failure)
+        else:
+            self.send_routed(neighbor, message, on_failure)
 
     # ---- the node's side
     def _attach_sessions(self, sessions: ClientSessions) -> None:

@@ -16,6 +16,8 @@ from roamcast.node.core.link.channel_load import ChannelLoad
 from roamcast.node.core.link.congestion import CongestionMonitor
 from roamcast.node.core.link.endpoint import Decode, Endpoint
 from roamcast.node.core.link.reliable.channels import ChannelManager
+from roamcast.node.core.link.unicast.relay import Relay
+from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.node import Node
 from roamcast.node.core.parts.host import PartHost
 from roamcast.node.core.parts.part import NodeServices
@@ -148,6 +150,7 @@ class BaseRoamingNode(Node):
             transport=transport,
             last_signal=self._selector.last_signal,
             load=load.share,
+            waiting=lambda: self.links.waiting() + (transport.router.waiting() if transport.router else 0),
         )
         self.parts = PartHost(services)
         self.selection = self._create_selection()
@@ -163,6 +166,11 @@ class BaseRoamingNode(Node):
             wire.MovedOut: self._on_moved_out,
             wire.Served: self._on_served,
         }
+        if self.selection.messages:
+            relay = Relay(self.endpoint, self._selector, monitor)
+            transport.router = SourceRouter(self.endpoint, relay, self.parts)
+            relay.set_handlers(transport.router.relay_handlers)
+            self._hop_handlers.update(relay.hop_handlers)
         self._layer_handlers: LinkHandlers = {}
         self._link_handlers: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._on_ready,

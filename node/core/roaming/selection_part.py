@@ -9,6 +9,7 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import Radio
+from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.parts.part import Part
 from roamcast.node.core.roaming.broker_selection import BrokerSelector, BrokerStatus
 from roamcast.node.filters import Filter
@@ -30,7 +31,8 @@ class BrokerSelection(Part):
     Whatever it decides, the client leaves a broker that has stopped answering, and avoids one that has refused it.
 
     A client sends no beacons and has no `neighbors`, so the hooks for those are not called. It exchanges messages with
-    the `HandoffProtocol` of brokers in range. Each is sent once, and must fit into a datagram of about 1,100 bytes.
+    the `HandoffProtocol` of brokers in range. One with `on_failure` is sent until it is acknowledged. Any other is sent
+    once, and must fit into a datagram of about 1,100 bytes.
     """
 
     # ---- what it is asked and told
@@ -88,11 +90,16 @@ class BrokerSelection(Part):
 
 
 class SelectionTransport:
-    """Implements `parts.part.Transport` for a client, which has neither relays nor fragments."""
+    """Implements `parts.part.Transport` for a client.
+
+    Attributes:
+        router: Sends the messages that need an acknowledgement. A client has one if its part has messages.
+    """
 
     def __init__(self, endpoint: Radio, selector: BrokerSelector) -> None:
         self._endpoint = endpoint
         self._selector = selector
+        self.router: SourceRouter | None = None
 
     def broadcast(self, message: wire.Message) -> bool:
         fits = self._fits(message)
@@ -111,6 +118,8 @@ class SelectionTransport:
             if on_failure is not None:
                 self._endpoint.env.call_later(0.0, partial(on_failure, SendFailure.NO_ACK))
             return False
+        if on_failure is not None and self.router is not None:
+            return self.router.send_direct(node, message, on_failure)
         fits = self._fits(message)
         if fits:
             self._endpoint.unicast(node, message)

@@ -3,6 +3,7 @@
 Source: cugola-murphy-picco-mobile-environment, section 4. The messages between brokers are in handoff.py.
 """
 
+import math
 from collections.abc import Sequence
 from functools import partial
 from typing import cast
@@ -105,6 +106,11 @@ class Sessions(Component):
     def is_attached(self, client: Peer) -> bool:
         session = self.by_client.get(client.node)
         return session is not None and session.link is not None and session.epoch == client.epoch
+
+    def is_client(self, node: NodeId) -> bool:
+        """Return whether a node has a session here, or has been heard without a beacon, as only clients are."""
+        is_heard = self._neighbors.heard_at(node) > -math.inf
+        return node in self.by_client or (is_heard and self._neighbors.beacon_sequence(node) is None)
 
     def link_of(self, client: NodeId) -> LinkId | None:
         """Return the channel of an attached client, or None."""

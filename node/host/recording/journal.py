@@ -12,6 +12,7 @@ its code and plugins. One line `{"t", "n", "in", ...}` per input follows, where 
     storage    follows an input during which the node queried its storage, with the result
     untaken    follows an input during which a slow client dropped an event
     located    follows an input during which a part asked the location service, with the answer
+    gauge      follows an input during which a part read the battery or the radio's queue, with the value
     junk       counts of datagrams that failed the MAC check, which would otherwise let an outsider fill the journal
 
 A journal holds no secrets: only the numbers and fingerprints of group keys, and the roster of public keys.
@@ -49,7 +50,7 @@ from roamcast.node.schema import secret
 from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import source_digest
 from roamcast.node.storage import Committed
-from roamcast.node.types import Epoch, EventId, NodeId, SendFailure
+from roamcast.node.types import BatteryStatus, Epoch, EventId, NodeId, SendFailure
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import NO_OPTIONS, EventOptions
 
@@ -57,7 +58,7 @@ FORMAT = 1
 
 
 class _NumberedTimers(EnvironmentWrapper):
-    """Wraps an Environment to number its timers, and to journal those that fire and the located hosts."""
+    """Wraps an Environment to number its timers, and to journal those that fire and the world's answers to parts."""
 
     def __init__(self, env: Environment, write_input: Callable[..., None]) -> None:
         super().__init__(env)
@@ -69,6 +70,16 @@ class _NumberedTimers(EnvironmentWrapper):
         point = self._env.locate(node)
         self._input("located", host=node, point=point)
         return point
+
+    def battery(self) -> BatteryStatus | None:
+        battery = self._env.battery()
+        self._input("gauge", value=battery)
+        return battery
+
+    def queued_frames(self) -> int | None:
+        frames = self._env.queued_frames()
+        self._input("gauge", value=frames)
+        return frames
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = self._timers

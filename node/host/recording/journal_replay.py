@@ -2,6 +2,7 @@
 
 import json
 import random
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
@@ -27,7 +28,7 @@ from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.faults import Injection
 from roamcast.node.schema.config import defaults, selected_plugins
 from roamcast.node.schema.plugins import PARTS, source_digest
-from roamcast.node.types import Address, NodeId, SendFailure
+from roamcast.node.types import Address, BatteryStatus, NodeId, SendFailure
 from roamcast.node.wire.events import id_of
 from roamcast.node.wire.options import EventOptions
 
@@ -56,7 +57,7 @@ def replay(path: str | Path, warn: Warn = lambda warning: None, keys: Keyring | 
     """
     node: _Incarnation | None = None
     for where, line in read_lines(path, "a line of a journal", warn):
-        if node is not None and line.get("in") not in ("untaken", "located", "storage"):
+        if node is not None and line.get("in") not in ("untaken", "located", "gauge", "storage"):
             yield from node.run_pending()
         try:
             if "journal" in line:
@@ -108,6 +109,7 @@ class ReplayEnvironment(Environment):
         self.records: list[Record] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self.locations: dict[NodeId, tuple[float, float] | None] = {}
+        self.gauges: deque[Any] = deque()  # the readings during the pending input
         self._node = node
         self._timer_numbers = count()
 
@@ -116,6 +118,13 @@ class ReplayEnvironment(Environment):
 
     def locate(self, node: NodeId) -> tuple[float, float] | None:
         return self.locations.get(node)
+
+    def battery(self) -> BatteryStatus | None:
+        value = self.gauges.popleft() if self.gauges else None
+        return None if value is None else BatteryStatus(*value)
+
+    def queued_frames(self) -> int | None:
+        return self.gauges.popleft() if self.gauges else None
 
     def broadcast(self, datagram: bytes) -> None:
         pass
@@ -178,6 +187,9 @@ class _Incarnation:
             return
         if line["in"] == "located":
             self._env.locations[line["host"]] = line["point"] and tuple(line["point"])
+            return
+        if line["in"] == "gauge":
+            self._env.gauges.append(line["value"])
             return
         if not line["t"] >= self._env.time:
             raise JournalError(f"found t = {line['t']} after {self._env.time:g}: lines are out of order; {_RESTORE}")

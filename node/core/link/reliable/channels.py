@@ -238,6 +238,10 @@ class ChannelManager(Component):
             self._schedule_flush(channel)
         return queued
 
+    def waiting(self) -> int:
+        """Return the number of messages and fragments that no channel has sent yet."""
+        return sum([len(channel.backlog) + len(channel.queue) for channel in self._links.values()])
+
     def is_congested(self) -> bool:
         """Return whether a backlog is halfway to dropping events, by its delay or by its size."""
         now = self._env.now()

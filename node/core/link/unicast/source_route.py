@@ -109,6 +109,10 @@ class SourceRouter(Component):
         """Return whether fragments are waiting for this first hop."""
         return neighbor in self._waiting
 
+    def waiting(self) -> int:
+        """Return the number of fragments that wait for their turn."""
+        return sum(map(len, self._waiting.values()))
+
     def has_backlog(self) -> bool:
         """Return whether any message has been waiting for long."""
         since = self._endpoint.env.now() - BACKLOG_DELAY
@@ -138,7 +142,7 @@ class SourceRouter(Component):
             self._send_fragment(neighbor, None, Transfer(fragments, 0.0, on_failure, is_direct), fragments[0])
             return True
         flow = flow_of_message(message, self._endpoint.config)
-        while len(fragments) + sum(map(len, self._waiting.values())) > limit:
+        while len(fragments) + self.waiting() > limit:
             self._endpoint.limiter.limit_reached("source_route_queue", limit)
             self._endpoint.dropped("not_relayed")
             waiting = self._waiting[neighbor].length_of(flow) if neighbor in self._waiting else 0
