@@ -13,7 +13,10 @@ from roamcast.cli.errors import Restart
 from roamcast.util.garbage_collection import collect_rarely
 
 # These commands compute a result and end. Much of their time goes into importing libraries.
-BATCH_COMMANDS = ("run", "check", "sweep", "advise", "analyse", "compare", "plot", "sql", "trace", "explain", "capture")
+BATCH_COMMANDS = (
+    *("run", "check", "sweep", "repeat", "advise"),
+    *("analyse", "compare", "plot", "sql", "trace", "explain", "capture"),
+)
 
 
 def main() -> int:

@@ -22,7 +22,10 @@ from roamcast.errors import RoamcastError
 
 DESCRIPTION = "Emulate publish-subscribe on mobile ad hoc networks, from simulation to real radios."
 GROUPS = {  # the sections of the help
-    "Run and compare": ("run", "example", "check", "sweep", "advise", "analyse", "compare", "plot", "sql", "serve"),
+    "Run and compare": (
+        *("run", "example", "check", "sweep", "repeat", "advise"),
+        *("analyse", "compare", "plot", "sql", "serve"),
+    ),
     "Prepare movement": ("trace",),
     "Inspect and debug": ("explain", "capture", "journal", "exec"),
     "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt"),

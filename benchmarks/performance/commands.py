@@ -105,6 +105,7 @@ STEPS = [
     command("capture frames RUN", TSHARK),
     command("capture ingest RUN", TSHARK),
     command("sweep STUDY.toml --out STUDY", SPARK, makes="STUDY"),
+    command("repeat STUDY", SPARK),
     command("advise base.toml --seeds $SEEDS", SPARK),
     command("compare STUDY", RUNS),
     command("compare STUDY --metric repairs.seconds:median", RUNS),

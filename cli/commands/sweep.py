@@ -45,7 +45,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def add_options(parser: argparse.ArgumentParser, default_folder: str) -> None:
-    """Add the options that `advise` shares."""
+    """Add the options that `advise` and `repeat` share."""
     parser.add_argument(
         "--out",
         type=Path,

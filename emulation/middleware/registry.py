@@ -11,11 +11,10 @@ from roamcast.emulation.linux import programs
 from roamcast.emulation.middleware.adapter import Adapter, Settings
 from roamcast.emulation.workload.validation import WorkloadError
 from roamcast.node.schema import plugins
+from roamcast.node.schema.plugins import ADAPTERS
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.errors import show
 from roamcast.topologies.scenario.schema_errors import from_validation
-
-ADAPTERS: plugins.PluginKind = ("roamcast.adapters", "ROAMCAST_MIDDLEWARE_PLUGINS", "ADAPTER")
 
 
 class System(NamedTuple):

@@ -1,7 +1,6 @@
 """The input files that scenarios name, such as traces, maps and logs. A scenario is given as its tables."""
 
 import copy
-import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
@@ -42,12 +41,6 @@ def files_in(value: object) -> Iterator[str]:
             yield from files_in(inner)
     elif isinstance(value, str) and (os.path.isfile(value) or (os.path.isdir(value) and value.strip("./"))):
         yield value
-
-
-def file_digest(path: str) -> str:
-    """Return the SHA-256 of a file. Raises OSError."""
-    with open(path, "rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def relocate(scenario: Tables, root: str) -> Tables:

@@ -17,6 +17,7 @@ from roamcast.experiments.studies.engine import Params
 from roamcast.migrations.runs import RunUpgrade
 from roamcast.topologies.scenario.file_names import FileNames, path_values
 from roamcast.topologies.scenario.keys import Tables
+from roamcast.util.checksums import file_digest
 
 type Recipe = dict[str, Any]
 
@@ -50,7 +51,7 @@ def _find_input(run: RunSummary, places: list[str], digest: str) -> str:
     """Return the first of the places that has the file which the run read."""
     existing = [place for place in places if os.path.isfile(place)]
     for place in existing:
-        if inputs.file_digest(place) == digest:
+        if file_digest(place) == digest:
             return place
     problem = f"{existing[0]}: has changed" if existing else f"{places[-1]}: is gone"
     raise AnalysisError(f"{problem} since the sweep, so the run {run.run_id} cannot be repeated; restore that file")

@@ -8,11 +8,12 @@ from roamcast.analysis.io import collection, locks, study_table
 from roamcast.analysis.io.filesystem import remove_tree
 from roamcast.analysis.io.run import REPORT_FILE
 from roamcast.analysis.io.warehouse import SWEEP, Warehouse
+from roamcast.experiments.studies import archive_contents
 
 FOLDER_PREFIX = "results-"  # followed by a number, from 1
 _CONTENTS = (
     *(study_table.STUDY_FILE, study_table.NAME, study_table.CSV_NAME, "columns.csv", REPORT_FILE),
-    *(study_table.WAREHOUSE, study_table.RUN_DIRECTORIES, "failed"),
+    *(study_table.WAREHOUSE, study_table.RUN_DIRECTORIES, "failed", archive_contents.FOLDER),
 )
 type Markers = Mapping[str, Mapping[str, Any]]  # by run id
 

@@ -22,6 +22,7 @@ from roamcast.errors import RoamcastError
 
 type PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_ROUTING_PLUGINS", "PARTS")
+ADAPTERS: PluginKind = ("roamcast.adapters", "ROAMCAST_MIDDLEWARE_PLUGINS", "ADAPTER")
 _loading: set[PluginKind] = set()
 _OWN_PACKAGES = "roamcast node mobility topologies emulation extensions experiments analysis cli".split()
 _IMPORT_CYCLE = (

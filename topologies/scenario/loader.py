@@ -62,6 +62,7 @@ def extend(
         raise inheritance.locate_problems(error, layers) from None
     scenario.set_replaced_lists(inheritance.replaced_lists(files))
     scenario.set_file_names(names)
+    scenario.set_layers(layers)
     return scenario
 
 

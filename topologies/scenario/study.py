@@ -18,6 +18,7 @@ import itertools
 import json
 import math
 import re
+import tomllib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -113,6 +114,7 @@ class Study(NamedTuple):
     settings: tuple[Setting, ...]
     seeds: tuple[int, ...]
     stop: Stop | None
+    layers: Layers  # what it was built from: its own keys without `base`, and then the scenario's layers
 
     @property
     def runs(self) -> int:
@@ -170,7 +172,8 @@ def build(path: Path, tables: dict[str, Any], base: Layers = (), overrides: Mapp
         layers = loader.with_overrides(path, layers, overrides, "override")
     keys = tuple(dict.fromkeys(key for _, values in settings for key in values))
     builder = _SettingBuilder(path, layers, keys, seeds)
-    return Study(path, path.stem, keys, tuple(builder.build_all(settings)), seeds, file.stop)
+    own = {name: value for name, value in tables.items() if name in TABLES}
+    return Study(path, path.stem, keys, tuple(builder.build_all(settings)), seeds, file.stop, _below(own, layers))
 
 
 def of_scenario(scenario_of: Callable[[int], Scenario], seeds: str) -> Study:
@@ -178,7 +181,14 @@ def of_scenario(scenario_of: Callable[[int], Scenario], seeds: str) -> Study:
     numbers = _read_seeds(Path("scenario"), seeds)
     setting = _setting("", {}, scenario_of, numbers)
     name = setting.scenario.run.name
-    return Study(Path(name), name, (), (setting,), numbers, None)
+    layers = setting.scenario.layers or [(Path("scenario"), tomllib.loads(setting.scenario.to_toml()))]
+    return Study(Path(name), name, (), (setting,), numbers, None, _below({"seeds": seeds}, layers))
+
+
+def _below(own: dict[str, Any], layers: Layers) -> Layers:
+    """Return a scenario's layers with a study's own keys in the first one. Other empty layers are left out."""
+    (path, first), *bases = layers
+    return [(path, own | first), *((base, tables) for base, tables in bases if tables)]
 
 
 def describe(key: str) -> tuple[str, str]:

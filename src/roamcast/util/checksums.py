@@ -1,5 +1,6 @@
-"""Time stamps and CRC-32 fingerprints that detect changes to files."""
+"""Time stamps, CRC-32 fingerprints and digests that detect changes to files."""
 
+import hashlib
 import zlib
 from pathlib import Path
 
@@ -28,3 +29,9 @@ def fingerprint(path: Path) -> str | None:
     except OSError:
         return None
     return f"{size} crc32:{crc:08x}"
+
+
+def file_digest(path: str | Path) -> str:
+    """Return the SHA-256 of a file. Raises OSError."""
+    with open(path, "rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()

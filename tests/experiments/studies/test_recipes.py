@@ -4,7 +4,8 @@ import json
 import tomllib
 from types import SimpleNamespace
 
-from roamcast.experiments.studies import inputs, recipes
+from roamcast.experiments.studies import recipes
+from roamcast.util.checksums import file_digest
 from tests.support.inputs.scenarios import chain
 
 
@@ -15,7 +16,7 @@ def test_a_repeated_run_has_whole_captures_no_journal_and_the_input_with_the_ori
     output = {"run.capture": False, "run.journal": True, "run.capture_limit": 5000, "run.seed": 7}
     original = chain(output | {"workload.log": str(tmp_path / "old/log.csv")})
     params = {"scenario": tomllib.loads(original.to_toml()), "file_names": original.file_names}
-    recipe = json.loads(json.dumps(recipes.describe(params, tmp_path / "old/study", inputs.file_digest)))
+    recipe = json.loads(json.dumps(recipes.describe(params, tmp_path / "old/study", file_digest)))
     run = SimpleNamespace(marker={"sweep": {"recipe": recipe}}, study_folder=tmp_path / "new/study")
     (tmp_path / "old/log.csv").write_text("time,host,a\n5,0,2\n")
 
