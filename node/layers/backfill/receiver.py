@@ -28,8 +28,9 @@ from roamcast.node.types import LinkId
 
 # A link that has not answered after this many seconds counts as wanting all, so that it cannot hold up the others.
 ANSWER_TIMEOUT: Final = 2.0
-# A relay's links keep breaking if it has lost this many within this many seconds. One loss is any repair's cause.
-UNSTABLE_LOSSES: Final = 2
+# A relay's links keep breaking if it has lost this many within this many seconds.
+# After fewer, its path usually lasts, and fetching at once only costs bytes.
+UNSTABLE_LOSSES: Final = 3
 UNSTABLE_PERIOD: Final = 30.0
 
 type Questions = dict[LinkId, dict[int, list[FilterHash]]]  # for each link, indexes into an offer, with their filters

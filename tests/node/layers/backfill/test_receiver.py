@@ -94,7 +94,7 @@ def test_another_subscriber_gets_the_events_that_the_relays_have_declined(togeth
 
 @pytest.mark.parametrize(
     ("losses", "wait", "fetched"),
-    [(1, 0, [5]), (2, 0, [1, 3, 5]), (2, UNSTABLE_PERIOD - 1, [1, 3, 5]), (2, UNSTABLE_PERIOD + 1, [5])],
+    [(2, 0, [5]), (3, 0, [1, 3, 5]), (3, UNSTABLE_PERIOD - 1, [1, 3, 5]), (3, UNSTABLE_PERIOD + 1, [5])],
 )
 def test_a_relay_whose_links_keep_breaking_fetches_every_event_that_it_has_not_seen(losses, wait, fetched):
     world, lost = cut_off(relay_losses=losses, wait=wait)
