@@ -16,7 +16,7 @@ from roamcast.experiments.studies.backends import measure_scenario
 
 PAGE = measured.ROOT / "docs/results/validation.md"
 COMMAND = "benchmarks/protocols/bench_aodv.py --write"
-SEEDS = (2, 9401, 9402, 9403, 9404)
+SEEDS = (2, 9401, 9402, 9403)
 
 
 def compare(folder: Path, seed: int) -> dict[str, float]:

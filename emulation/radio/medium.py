@@ -65,7 +65,7 @@ class Medium:
             overrides: The range or power of individual senders, as in `Scenario.radio_overrides`.
             end: The end of the run; by default the duration of the movement.
             off: The hosts whose radios start switched off.
-            overhead: The header bytes added to each payload.
+            overhead: The bytes that each payload lacks of a whole frame with the standard's headers.
             tried: Called with (transmission, hosts reached) after each attempt, before `done` and `deliver`.
             done: Called once for each queued frame, when it has been sent, given up, or lost with its queue.
             dropped: Called for a frame that finds the queue full, or is still in it when the radio goes off.
@@ -81,7 +81,7 @@ class Medium:
         self._queue_limit = radio.queue
         self._delay = radio.delay
         self._max_tries = radio.retries + 1
-        self._overhead = overhead
+        self._overhead = overhead + radio.header_bytes - OVERHEAD_BYTES
         self._phy = phy = radio.phy
         self._difs = phy.difs
         self._windows = [phy.contention_window(failures) + 1 for failures in range(self._max_tries)]
@@ -312,7 +312,8 @@ class Medium:
         frame.tries += 1
         airtime = self._airtimes.get((rate, size))
         if airtime is None:
-            airtime = self._airtimes[rate, size] = self._phy.frame_time(self._overhead + size, rate)
+            length = max(self._overhead + size, 0)  # a kernel's frame without IP can be shorter than what is left out
+            airtime = self._airtimes[rate, size] = self._phy.frame_time(length, rate)
         if to is None:
             self.counts["broadcasts"] += 1
         else:

@@ -63,3 +63,11 @@ def test_a_cut_silences_both_directions_until_the_link_is_restored(model):
         air.at(t + 0.5, 1, 0)
         assert len(air.run(t + 1).links()) == (0 if change == "cut" else 2)
     assert [t // 1 for t, *_ in air.got] == [2, 2, 4, 4]
+
+
+@pytest.mark.parametrize(("header_bytes", "microseconds"), [(64, 192 + 8 * 164), (34, 192 + 8 * 134)])
+def test_the_headers_count_toward_the_airtime(model, header_bytes, microseconds):
+    air = Air(line(2), model=model, standard="802.11b", header_bytes=header_bytes)
+    air.at(1.0, 0, None, bytes(100))
+    [(arrival, *_)] = air.run().got
+    assert arrival == pytest.approx(1 + microseconds / 1e6, abs=1e-9)

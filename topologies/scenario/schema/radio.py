@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal, Self
 from pydantic import Discriminator, Field, Tag, model_validator
 
 from roamcast.mobility.io.options import TableOptions
-from roamcast.node.schema.ieee80211 import STANDARDS, Phy
+from roamcast.node.schema.ieee80211 import OVERHEAD_BYTES, STANDARDS, Phy
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, Moment, NotNegative, Section, Share
 from roamcast.topologies.scenario.schema.fading import LogNormalFading, NakagamiFading
 from roamcast.topologies.scenario.schema.obstacles import Obstacles
@@ -70,6 +70,12 @@ class AnyRadio(Section):
         le=65535,
         description="bytes: a longer unicast frame begins with [RTS and CTS](../concepts/radio.md#rts-and-cts); "
         "0 is all of them, and by default none does",
+    )
+    header_bytes: int = Field(
+        OVERHEAD_BYTES,
+        ge=0,
+        le=1000,
+        description="bytes of 802.11, IP and UDP that count toward each datagram's airtime",
     )
     queue: int = Field(64, ge=1, le=100_000, description="frames that may wait at a radio; more are dropped")
     loss: Share = Field(0.0, description="share of frames lost in addition to propagation")
