@@ -144,4 +144,5 @@ nav:
       - Design notes:
           - development/recovery-budget.md
           - development/durable-subscriptions.md
+          - development/mqtt-gateways.md
           - development/loop-freedom.md

@@ -18,12 +18,14 @@ class Checkpoint:
         subscriptions: The start of each subscription, by its filter's normal form.
         claims: The filters and claims of the latest subscriptions that have ended, the most recent last.
         cursors: The confirmed cursors by publisher, the most recent last.
+        notes: The program's own state, by name.
     """
 
     def __init__(self) -> None:
         self.name = os.urandom(4).hex()
         self.subscriptions: dict[str, float] = {}
         self.claims: deque[tuple[str, Claim]] = deque(maxlen=MAX_CLAIMS)
+        self.notes: dict[str, str] = {}
         self.cursors: dict[int, str] = {}
 
     def subscribed(self, filter: str, start: float) -> None:
@@ -37,6 +39,10 @@ class Checkpoint:
     def claimed(self, filter: str, claim: Claim) -> None:
         """Note that an ended subscription is still owed its events."""
         self.claims.append((filter, claim))
+
+    def note(self, name: str, text: str, is_synced: bool = False) -> None:
+        """Keep a text, which a power cut takes only along with the cursors that are confirmed after it."""
+        self.notes[name] = text
 
     def replace_subscriptions(self, filters: Collection[str]) -> list[str]:
         """Before connecting, end and return all subscriptions but those with these normal forms.

@@ -32,6 +32,7 @@ _TABLES = (
     "cursors (publisher INTEGER PRIMARY KEY, cursor)",
     checkpoint_format.DATES,
     checkpoint_format.CLAIMS,
+    checkpoint_format.NOTES,
 )
 _RESTORE_STARTS = """
     UPDATE subscriptions SET start = min(unix_time + ?, ?) FROM dates
@@ -95,6 +96,13 @@ class CheckpointFile(Checkpoint):
         self._execute("DELETE FROM claims WHERE number <= ?", claim.number - MAX_CLAIMS)
         super().claimed(filter, claim)
 
+    def note(self, name: str, text: str, is_synced: bool = False) -> None:
+        if self.notes.get(name) != text:
+            self._execute("REPLACE INTO notes VALUES (?, ?)", name, text)
+            if is_synced:
+                self._execute("PRAGMA wal_checkpoint")
+        super().note(name, text)
+
     def confirm(self, publisher: int, cursor: str) -> None:
         if self.cursors.get(publisher) != cursor:
             self._execute("REPLACE INTO cursors VALUES (?, ?)", publisher, cursor)
@@ -155,6 +163,7 @@ class CheckpointFile(Checkpoint):
                 database.execute(_RESTORE_CLAIMS, {"shift": uptime() - time.time(), "error": CLOCK_ERROR})
             self.subscriptions.update(database.execute("SELECT filter, start FROM subscriptions"))
             self.cursors.update(database.execute("SELECT publisher, cursor FROM cursors"))
+            self.notes.update(database.execute("SELECT name, text FROM notes"))
             self._dates.update(database.execute("SELECT filter, unix_time FROM dates"))
             self._improve_dates()
             for *claim, filter in database.execute("SELECT number, start, end, filter FROM claims ORDER BY number"):

@@ -27,8 +27,12 @@ def test_the_subscriptions_continue_and_bring_what_was_published_meanwhile(archi
         missed = [client.publish(attributes) for attributes in ({"n": 2}, {"kind": "it's hot"})]
     with Client(node.socket, catch_up=path) as client:
         assert [client.receive(PATIENCE).id for _ in missed] == missed
-    reopened = CheckpointFile(path)
-    reopened.close()
+    for text in ("first", "second"):
+        reopened = CheckpointFile(path)
+        earlier = reopened.notes.get("own")
+        reopened.note("own", text, is_synced=True)
+        reopened.close()
+    assert earlier == "first"
     assert (reopened.name, set(reopened.subscriptions)) == (name, filters)
     assert query(path, "PRAGMA user_version") == [(FORMAT.version,)]
 

@@ -33,7 +33,7 @@ FILES = {
     "extensions/papers": "*.* colored_tree/*.py exchange/*.py fixed_tree/*.py gossip/*.py optimize/*.py routing/*.py "
     "stabilizing/*.py",
     "extensions/deployment": "__init__.py systemd.py unit.py roamcast.service commands/__init__.py commands/mqtt.py "
-    "commands/radio.py mqtt/*.py radio/*.py fleet/__init__.py fleet/device/**/*.py fleet/management/*.py",
+    "commands/radio.py mqtt/**/*.py radio/*.py fleet/__init__.py fleet/device/**/*.py fleet/management/*.py",
     "migrations": "__init__.py checkpoint.py formats.py keys.py node_log.py node_state.py renames.py runs.py",
     "util": "__init__.py garbage_collection.py operating_system.py sudo.py",
 }

@@ -4,7 +4,7 @@ topics       MQTT topic filters, and their translation into Roamcast filters
 message      an MQTT message, and its form as an event
 connection   one MQTT 5 connection: paho-mqtt (the extra `mqtt`) under trio
 session      the record by which a restarted bridge finds its session
-gateways     several bridges to one broker: which is active, and the progress that they share
+gateways     several bridges to one broker, which take over from each other
 loops        keeps messages from circling between brokers that have bridges of their own
 statistics   what Mosquitto reports about its queues
 pacing       how fast a backlog may enter the broker, and the events that wait for that

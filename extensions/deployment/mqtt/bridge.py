@@ -8,7 +8,7 @@ Each side keeps a message until the other has it. The bridge sends PUBACK after 
 of its durable subscriptions after the broker's PUBACK. A message with QoS 0 that is not retained crosses as a
 best-effort event, which no log keeps.
 
-Of several gateways to one broker, only one forwards. Each of its *terms* begins like a restart of the bridge.
+Of several gateways to one broker, only one forwards. After standing by, it begins like a restarted bridge.
 """
 
 from __future__ import annotations
@@ -25,17 +25,20 @@ import trio
 
 from roamcast.extensions.deployment.mqtt import presence
 from roamcast.extensions.deployment.mqtt.clocks import RemoteClocks
-from roamcast.extensions.deployment.mqtt.connection import Acknowledge, BrokerAddress, Connection, Session, matches
-from roamcast.extensions.deployment.mqtt.forwarder import AGE_ERROR, MAX_ATTEMPTS, RETRY_DELAY, TICK, Forwarder
-from roamcast.extensions.deployment.mqtt.gateways import (
-    GATEWAY_RECORDS,
-    ISOLATED,
-    LISTEN_TIME,
-    SILENCE,
-    STARTING,
-    Claim,
-    Gateways,
+from roamcast.extensions.deployment.mqtt.connection import (
+    Acknowledge,
+    BrokerAddress,
+    Connection,
+    Session,
+    matches,
 )
+from roamcast.extensions.deployment.mqtt.forwarder import MAX_ATTEMPTS, RETRY_DELAY, TICK, Forwarder
+from roamcast.extensions.deployment.mqtt.gateways.active import ActiveGateway, SupersededError
+from roamcast.extensions.deployment.mqtt.gateways.election import Election
+from roamcast.extensions.deployment.mqtt.gateways.numbering import SERVER
+from roamcast.extensions.deployment.mqtt.gateways.records import GATEWAY_RECORDS, Records
+from roamcast.extensions.deployment.mqtt.gateways.relay import PARCELS, Parcel
+from roamcast.extensions.deployment.mqtt.gateways.standby import Standby
 from roamcast.extensions.deployment.mqtt.message import (
     BEST_EFFORT_LIFETIME,
     PATTERN,
@@ -46,19 +49,27 @@ from roamcast.extensions.deployment.mqtt.message import (
 from roamcast.extensions.deployment.mqtt.notices import Notices
 from roamcast.extensions.deployment.mqtt.outbox import POLL_INTERVAL, Outbox
 from roamcast.extensions.deployment.mqtt.retained import RECORDS, RetainedValues
-from roamcast.extensions.deployment.mqtt.session import CLIENT_ID, SESSION, SESSION_COPY, SessionRecord
+from roamcast.extensions.deployment.mqtt.session import (
+    CLIENT_ID,
+    SESSION,
+    SESSION_COPY,
+    VALUES_CLIENT_ID,
+    SessionRecord,
+    unique_client_id,
+)
 from roamcast.extensions.deployment.mqtt.statistics import STATISTICS, Statistics
 from roamcast.extensions.deployment.mqtt.topics import filters_for
 from roamcast.node.client.asynchronous import AsyncClient
+from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.client.checkpoint_file import CheckpointFile
-from roamcast.node.client.errors import CheckpointError, CheckpointInUseError, ClientError, NotStoredError
+from roamcast.node.client.errors import CheckpointInUseError, ClientError, NotStoredError
+from roamcast.node.client.received import Received
 from roamcast.node.filters import parse
 from roamcast.node.host import DaemonError
 from roamcast.node.host.boot import uptime
 from roamcast.node.host.control.paths import search_path
 from roamcast.node.layers.durable.program import Gap
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.events import MAX_AGE
 from roamcast.node.wire.options import VERSION
 
 CONNECT_TIMEOUT = 0.5  # Seconds after which the bridge reports that it waits for the node.
@@ -72,15 +83,13 @@ STOP_TIME = 3.0  # Seconds for which a stopping bridge waits for acknowledgement
 WARNING_INTERVAL = 60.0  # s between equal warnings
 MAX_WARNINGS = 64  # distinct ones remembered
 PROBE = "$roamcast/probe"  # A message on this topic follows the session's queue, and so reveals a loss at its end.
-STATUS_LIFETIME = 5.0  # Seconds after its last answer for which the node counts as working.
+SHARING_INTERVAL = (
+    10.0  # s between two records of its cursors at a broker that only this host bridges, to spare its card
+)
 _NO_KEY = (
     "the node has no group key, so everyone in radio range could read and write all topics of the MQTT broker; "
     "give the nodes a key (`roamcast key new`), name the topics to bridge, or allow this with --open"
 )
-
-
-class _SupersededError(Exception):
-    """Another gateway is active, or has been since this one's checkpoint."""
 
 
 async def run(bridge: Bridge) -> None:
@@ -100,11 +109,11 @@ async def run(bridge: Bridge) -> None:
 
 
 class Bridge:
-    """Bridges the patterns `outbound` into the mesh and `inbound` out of it. Implements `Sides` and `BrokerSide`.
+    """Bridges the patterns `outbound` into the mesh and `inbound` out of it.
 
-    `control` is the node's socket, `checkpoint` the file for the bridge's progress, and `log` takes lines for the
-    operator. In the mesh, each of the broker's topics has `prefix` before it. With `needs_key`, the bridge refuses a
-    node without a group key.
+    Implements `Sides`, `BrokerSide` and `StandbySide`. `control` is the node's socket, `checkpoint` the file for the
+    bridge's progress, and `log` takes lines for the operator. In the mesh, each of the broker's topics has `prefix`
+    before it. With `needs_key`, the bridge refuses a node without a group key.
     """
 
     def __init__(
@@ -119,10 +128,10 @@ class Bridge:
         prefix: str = "",
         needs_key: bool = False,
     ) -> None:
-        self._control = control
+        self._socket = control
         self._checkpoint = checkpoint
-        self._address = address
-        self._outbound = outbound
+        self.address = address
+        self.outbound = outbound
         self.inbound = inbound
         self._patterns = sorted({*outbound, *inbound})  # the latter for their retained values
         self.prefix = prefix
@@ -135,18 +144,21 @@ class Bridge:
         self._notices = Notices()
         self.statistics = Statistics()
         self._clocks = RemoteClocks()
-        self._outbox = Outbox(str(address), self._warn)
+        self.outbox = Outbox(str(address), self._warn)
+        # No payload delays the claims and the gateways' records on this one.
+        self.control = self.new_connection()
         # The broker returns no message of the session's own connection, which halves the work for a backlog.
-        self.connection = self._new_connection()
+        self.connection = self.new_connection()
         # Retained values need that echo, and in the session a stored value would look like a new one.
-        self.value_connection = self._new_connection()
+        self.value_connection = self.new_connection()
         # The connections that have ended during a value, by its topic and mark
         self._failures: BoundedDict[tuple[str, str | None], int] = BoundedDict(MAX_SUSPECTS)
         self.is_ready = False  # connected, and not taking a snapshot
         self._was_connected = False
         self._is_resuming = False  # the messages that arrive have waited in the session
-        self._has_neighbors = False
-        self._status_at = -math.inf  # s at which the node last told that
+        self._early: list[tuple[Message, Acknowledge | None]] | None = None  # messages that wait for the term
+        self._standby: Standby | None = None
+        self._shared_at = -math.inf  # s at which the broker last got the cursors
         self._unreported_loss: str | None = None  # the reason, if the broker has lost messages for the mesh
         self._loss_reported_at = -math.inf  # s
         self._messages = 0  # received from the broker
@@ -157,17 +169,19 @@ class Bridge:
         """Run until cancelled. Raises ClientError or DaemonError, possibly in a group, if a side refuses the bridge."""
         with contextlib.closing(await self._wait_for_node(self._ordinary_client)) as client:
             self.node = client.node
-        self.gateways = Gateways(self.node, str(self._address))
+        self.election = Election(self.node)
+        self.records = Records(self.node, str(self.address))
         with contextlib.closing(self._open_checkpoint()) as checkpoint:
             self._has_run_before = bool(checkpoint.subscriptions)
+            self.gateway = ActiveGateway(self, checkpoint.name, self._topics_checksum, self._wall_clock, self._warn)
         while True:
-            with contextlib.suppress(_SupersededError):  # also in a group
-                await self._serve_term()
+            with contextlib.suppress(SupersededError):  # also in a group
+                await self._be_active()
             self.is_ready = False
-            self._outbox = Outbox(str(self._address), self._warn)  # the broker gives its messages to the successor
+            self.outbox = Outbox(str(self.address), self._warn)  # the broker gives its messages to the successor
             await self._stand_by()
 
-    async def _serve_term(self) -> None:
+    async def _be_active(self) -> None:
         with contextlib.closing(await self._wait_for_node(self._durable_client)) as subscriber:
             for subscription in self._subscriptions():
                 await subscriber.subscribe(subscription, cleared=True)
@@ -180,15 +194,18 @@ class Bridge:
     async def finish(self) -> None:
         """Complete the messages under way and begin no others, so that the next bridge repeats none."""
         with trio.move_on_after(STOP_TIME), contextlib.suppress(OSError):
-            await self._outbox.lock.acquire()
+            await self.outbox.lock.acquire()
             if self.is_ready:
                 await self._forwarder.lock.acquire()
                 await self.connection.barrier()
                 await self.value_connection.barrier()
+                self._shared_at = -math.inf
+                self.share_progress(self._progress.cursors)
+                await self.control.barrier()
 
-    # ---- Sides and BrokerSide --------------------------------------------------------------------------------------
+    # ---- Sides, BrokerSide and StandbySide -------------------------------------------------------------------------
     def is_outbound(self, topic: str) -> bool:
-        return matches(self._outbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
+        return matches(self.outbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
 
     def is_inbound(self, topic: str) -> bool:
         return matches(self.inbound, topic) and not topic.startswith((presence.PREFIX, RECORDS))
@@ -201,88 +218,115 @@ class Bridge:
             self.value_connection.publish(message, qos)
 
     def to_mesh(self, message: Message) -> bool:
-        if self._outbox.is_full:
+        if self.outbox.is_full:
             self._offer_at = min(self._offer_at, trio.current_time())
             return False
-        self._enqueue(message)
+        self.enqueue(message)
         return True
 
     def postpone_offer(self) -> None:
         """Note that the node is still delivering stored values, which it need not be offered."""
         self._offer_at = max(self._offer_at, trio.current_time() + SYNC_TIME)
 
-    def _enqueue(self, message: Message) -> None:
-        topic = self.prefix + message.topic
-        self._outbox.put(message._replace(topic=topic, has_uplink=self.statistics.has_uplink))
+    def enqueue(self, message: Message) -> None:
+        """Queue one of the broker's messages for the mesh."""
+        message = message._replace(topic=self.prefix + message.topic, has_uplink=self.statistics.has_uplink)
+        if self.gateway.term is not None and self._is_gateway and not message.is_best_effort:
+            message = self.gateway.term.numbered(message)
+        self.outbox.put(message)
+
+    def share_progress(self, cursors: Mapping[int, str]) -> None:
+        now = trio.current_time()
+        if self._is_gateway or now >= self._shared_at + SHARING_INTERVAL:
+            self._shared_at = now
+            self.records.cursors.add_own(cursors)
+            for record in self.records.cursors.take_records():
+                self.control.publish(record, qos=0)
+
+    def new_connection(self, session: Session | None = None, client_id: str = "") -> Connection:
+        return Connection(self.address, self._warn, self._notices.add_drop, session, client_id)
+
+    def new_subscriber(self, checkpoint: Checkpoint, on_gap: Callable[[Gap], None]) -> AsyncClient:
+        def on_loss(gap: Gap) -> None:
+            if gap.reason != "replaced":  # the usual outcome of two writes to one retained topic
+                on_gap(gap)
+                self._log(f"gap: {gap}")
+
+        return AsyncClient(self._socket, timeout=math.inf, catch_up=checkpoint, on_gap=on_loss)
 
     # ---- the broker ------------------------------------------------------------------------------------------------
     async def _keep_connected(self, use: Callable[[trio.Nursery], Awaitable[None]]) -> None:
-        """Call `use` for each new value connection, until it returns."""
+        """Call `use` for each new control connection, until it returns."""
         while True:
             try:
                 async with trio.open_nursery() as nursery:
-                    self.value_connection = self._new_connection()
-                    await nursery.start(self.value_connection.run)
-                    self.gateways.connected()
-                    self.value_connection.watch(GATEWAY_RECORDS, self.gateways.on_message)
+                    self.control = self.new_connection(client_id=unique_client_id())
+                    await nursery.start(self.control.run)
+                    self.records = Records(self.node, str(self.address))
+                    self.control.watch(GATEWAY_RECORDS, self._on_record)
                     await use(nursery)
                     nursery.cancel_scope.cancel()
                 return
             except* OSError as group:
                 error = _first(group)
-                self._warn(f"waiting for the MQTT broker at {self._address}: {getattr(error, 'strerror', '') or error}")
+                self._warn(f"waiting for the MQTT broker at {self.address}: {getattr(error, 'strerror', '') or error}")
             self.is_ready = False
+            self.gateway.replaces = None
             self._count_failure()
             await trio.sleep(RETRY_DELAY)
 
     def _count_failure(self) -> None:
         """Blame the connection's end on its first unacknowledged value, which each new connection would publish."""
         first = next(iter(self.value_connection.in_flight.values()), None)
+        self.value_connection = self.new_connection()  # the next attempt may end before it has another
         if first is not None and first.retain:
             failures = self._failures.get((first.topic, first.mark), 0) + 1
             self._failures.put((first.topic, first.mark), failures)
             if failures == MAX_ATTEMPTS:
                 self._forwarder.give_up(first)
 
-    def _new_connection(self, session: Session | None = None) -> Connection:
-        return Connection(self._address, self._warn, self._notices.add_drop, session)
-
     async def _run_session(self, nursery: trio.Nursery) -> None:
         await self._watch_broker(is_synchronized=await self._connect(nursery))
 
     async def _connect(self, nursery: trio.Nursery) -> bool:
         """Resume the session, and return the result of `_synchronize`."""
-        values = self.value_connection
+        await self.gateway.take_over(self._progress)
+        nursery.start_soon(self.gateway.keep_claiming)
+        self.value_connection = values = self.new_connection(client_id=VALUES_CLIENT_ID)
+        await nursery.start(values.run)
         self.statistics = Statistics()
         values.watch(STATISTICS, lambda message: self.statistics.on_message(message, trio.current_time()))
-        claims = await self._listen(LISTEN_TIME, self._claim(STARTING))
-        if self.gateways.must_yield(claims):
-            raise _SupersededError
         stored = await self._read_session_record()
         record = stored.with_patterns(self._patterns)
         values.publish(record.encode(), qos=0)
         values.publish(record.copy(), qos=0)
         self.retained.connected((await self._read([f"{RECORDS}#"])).values())
         will = presence.state_message(self.node, up=False)
-        session = Session(record.client_id, record.patterns, will, self._on_message, self._claim, self._on_skip)
-        self.connection = connection = self._new_connection(session)
+        session = Session(record.client_id, record.patterns, will, self._on_message, self.gateway.claim, self._on_skip)
+        self.connection = connection = self.new_connection(session)
         self._is_resuming = True
+        self._early = []
         await nursery.start(connection.run)
         connection.subscribe(PROBE)
         if ended := [pattern for pattern in stored.patterns if pattern and pattern not in self._patterns]:
             await connection.unsubscribe(ended)
-        await connection.barrier()
+        values.watch([PARCELS], self._on_parcel)
+        term = await self.gateway.begin_term(self._progress)
+        early, self._early = self._early, None
+        for message, acknowledge in early:
+            self._on_message(message, acknowledge)
         self._probe()
         first_contact = self._check_session(connection.session_present, stored.has_records)
         connection.publish(Message(RECORDS, b"", retain=True))  # provokes a warning if the ACL forbids records
         self._presence.connected((await values.read([presence.STATES])).values(), trio.current_time())
+        term.expect(self._presence.nodes() - self.records.members.keys())
         result = await self._synchronize(first_contact)
         connection.publish(record._replace(has_records=True).encode(), qos=0)  # follows the records
         self._is_resuming = False
         self._was_connected = True
         self._heartbeat_at = 0.0
-        outbound, inbound = (" ".join(patterns) or "nothing" for patterns in (self._outbound, self.inbound))
-        self._log(f"bridging {self._address}: {outbound} out to the mesh, {inbound} in from it")
+        outbound, inbound = (" ".join(patterns) or "nothing" for patterns in (self.outbound, self.inbound))
+        self._log(f"bridging {self.address}: {outbound} out to the mesh, {inbound} in from it")
         return result
 
     async def _read_session_record(self) -> SessionRecord:
@@ -340,7 +384,7 @@ class Bridge:
         deadline = trio.current_time() + DRAIN_TIME
         while trio.current_time() < deadline:
             messages = self._messages
-            was_idle = not (self._outbox.length or self.connection.in_flight or self.value_connection.in_flight)
+            was_idle = not (self.outbox.length or self.connection.in_flight or self.value_connection.in_flight)
             await self.connection.barrier()
             if was_idle and messages == self._messages:
                 return True
@@ -356,28 +400,32 @@ class Bridge:
             for state in self._presence.take_changes(trio.current_time()):
                 self.connection.publish(state)
             self._send_loss()
+            self.gateway.tend_journal()
             burst += self._messages - messages
-            if self._messages - messages >= BURST or self._outbox.length:
+            if self._messages - messages >= BURST or self.outbox.length:
                 continue
             if burst >= BROKER_QUEUE:
                 is_synchronized = await self._synchronize()
             burst = 0 if is_synchronized else BROKER_QUEUE
 
     def _on_message(self, message: Message, acknowledge: Acknowledge | None) -> None:
+        if self._early is not None:
+            self._early.append((message, acknowledge))
+            return
         self._messages += 1
         has_qos_0 = acknowledge is None
         queued_at = min(message.queued_at, trio.current_time()) if has_qos_0 else math.inf
         message = message._replace(queued_at=queued_at)
         is_new = message.mark is None and self.is_outbound(message.topic)
-        if message.mark is None and self.statistics.has_uplink:
+        if message.mark is None:
             self._forwarder.loop_guard.from_broker(message, trio.current_time())
         if message.retain:
             self.retained.from_broker(message)
         elif is_new:
             is_backlog = self._is_resuming and not has_qos_0
-            self._enqueue(message._replace(stale_at=queued_at + BEST_EFFORT_LIFETIME, is_backlog=is_backlog))
+            self.enqueue(message._replace(stale_at=queued_at + BEST_EFFORT_LIFETIME, is_backlog=is_backlog))
         if acknowledge is not None:
-            self._outbox.call_when_committed(acknowledge)
+            self.outbox.call_when_committed(acknowledge)
 
     # ---- losses in the broker --------------------------------------------------------------------------------------
     def _probe(self) -> None:
@@ -395,71 +443,39 @@ class Bridge:
     def _send_loss(self) -> None:
         """Send the other bridges a placeholder for each outbound pattern. The losses of one tick share them."""
         if self._unreported_loss and trio.current_time() >= self._loss_reported_at + TICK:
-            for pattern in self._outbound:
-                self._enqueue(Message(pattern, b"", retain=False, dropped=self._unreported_loss, is_pattern=True))
+            for pattern in self.outbound:
+                self.enqueue(Message(pattern, b"", retain=False, dropped=self._unreported_loss, is_pattern=True))
             self._unreported_loss = None
             self._loss_reported_at = trio.current_time()
 
     # ---- gateways --------------------------------------------------------------------------------------------------
-    def _claim(self, reach: int | None = None) -> bytes:
-        reach = self._reach() if reach is None else reach
-        age = min(self._progress.age(), MAX_AGE / 1000)
-        return Claim(self.node, self._topics_checksum, reach, math.ceil(age)).encode()
+    @property
+    def _is_gateway(self) -> bool:
+        """Whether the broker can outlast this host, or has other gateways."""
+        return self.records.is_shared or not self.control.is_local
 
-    def _reach(self) -> int:
-        now = trio.current_time()
-        if now > self._status_at + STATUS_LIFETIME:
-            return 0
-        if not self._has_neighbors:
-            return ISOLATED
-        return ISOLATED + 1 + self.gateways.count_hosts(self._presence.reachable(now))
+    def _on_record(self, record: Message) -> None:
+        was_active = self.records.active
+        self.records.on_message(record)
+        if self.records.active != was_active:
+            self.election.on_takeover(trio.current_time())
 
-    async def _listen(self, seconds: float, claim: bytes | None = None) -> list[Claim]:
-        """Return the claims of other gateways. Raises DaemonError for another bridge that this one cannot replace."""
-        claims = []
-        for payload in await self.value_connection.listen(seconds, claim):
-            other = Claim.decode(payload)
-            if other is None or other.node == self.node or other.topics != self._topics_checksum:
-                raise DaemonError(
-                    f"{self._address}: another bridge uses this MQTT broker, and both would forward each message; "
-                    "stop it, and give one bridge all topics, or give redundant gateways the same topics and prefix"
-                )
-            claims.append(other)
-        return claims
+    def _on_parcel(self, message: Message) -> None:
+        parcel = Parcel.decode(message)
+        for heartbeat in parcel.heartbeats:
+            self._on_heartbeat(heartbeat)
+        self._forwarder.put_parcel(parcel)
 
     async def _stand_by(self) -> None:
-        """Keep the checkpoint up to date with the active gateway's, until this bridge should take over."""
-        self._log(f"standing by: another gateway bridges {self._address}")
+        """Follow the active gateway, until this one should take over."""
         with contextlib.closing(self._open_checkpoint()) as self._progress:
+            self._standby = standby = Standby(self, self._progress, self._log, self._warn)
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._keep_publishing)
-                await self._keep_connected(self._await_turn)
+                await self._keep_connected(standby.await_turn)
                 nursery.cancel_scope.cancel()
-
-    async def _await_turn(self, _: trio.Nursery) -> None:
-        self.share_progress({})
-        while True:
-            claims = await self._listen(SILENCE)
-            try:
-                self._follow(claims)
-            except CheckpointError as error:
-                self._warn(f"cannot take over: {error}")
-                continue
-            if self.gateways.takes_over(claims, self._reach(), trio.current_time()):
-                return
-
-    def _follow(self, claims: Sequence[Claim]) -> None:
-        """Store the active gateway's cursors, and the start of its subscriptions if that is earlier."""
-        self.gateways.store_cursors(self._progress.confirm)
-        age = max((claim.age for claim in claims if claim.reach != STARTING), default=0)
-        if age > self._progress.age() + AGE_ERROR:
-            shared_start = uptime() - age - AGE_ERROR
-            for subscription in list(self._progress.subscriptions):
-                self._progress.subscribed(subscription, shared_start)
-
-    def share_progress(self, cursors: Mapping[int, str]) -> None:
-        for record in self.gateways.take_records(cursors):
-            self.value_connection.publish(record, qos=0)
+        self._standby = None
+        self.gateway.on_elected(standby.heard, standby.term)
 
     # ---- the mesh --------------------------------------------------------------------------------------------------
     async def _wait_for_node(self, create_client: Callable[[], AsyncClient]) -> AsyncClient:
@@ -474,7 +490,7 @@ class Bridge:
                     if has_waited:
                         self._warn("connected to the node")
                     return client
-                sockets = self._control or " or ".join(map(str, search_path()))
+                sockets = self._socket or " or ".join(map(str, search_path()))
                 self._warn(f"waiting for the node: none answers at {sockets}")
             except ClientError as error:
                 self._warn(f"waiting for the node: {error}")
@@ -483,19 +499,22 @@ class Bridge:
             await trio.sleep(RETRY_DELAY)
 
     def _ordinary_client(self) -> AsyncClient:
-        return AsyncClient(self._control, timeout=math.inf, reconnect=False)
+        return AsyncClient(self._socket, timeout=math.inf, reconnect=False)
 
     async def _keep_publishing(self) -> None:
         """Run the outbox and the heartbeats on an ordinary client, to which an expired heartbeat is no gap."""
         heartbeats = f"{presence.HEARTBEAT} exists"
+        marks = f"{SERVER} exists"
         while True:
             client = await self._wait_for_node(self._ordinary_client)
             try:
-                for advertisement in (*self._filters(self._outbound), heartbeats, f"{PATTERN} exists"):
+                for advertisement in (*self._filters(self.outbound), heartbeats, f"{PATTERN} exists", marks):
                     await client.advertise(advertisement)
                 await client.subscribe(heartbeats)
+                if self._standby is not None:
+                    await client.subscribe(marks)
                 async with trio.open_nursery() as nursery:
-                    for task in (self._outbox.run, self._update_mesh, self._receive_heartbeats):
+                    for task in (self.outbox.run, self._update_mesh, self._receive_heartbeats):
                         nursery.start_soon(task, client)
             except* ClientError:
                 if client.connected:
@@ -508,12 +527,16 @@ class Bridge:
         """Send heartbeats, and the retained values that the node lacks."""
         while True:
             await trio.sleep(TICK)
-            if self.gateways.is_shared:
-                self._has_neighbors = bool((await client.status())["neighbors"])
-                self._status_at = trio.current_time()
-            if self.is_ready and trio.current_time() >= self._heartbeat_at:
+            if self.records.is_shared or self._standby is not None:
+                status = await client.status()
+                has_neighbors = bool(status["neighbors"]) or status["parent"] is not None
+                self.election.on_status(has_neighbors, status["log"]["error"] is None, trio.current_time())
+            is_serving = self.is_ready or (self._standby is not None and self._standby.is_relaying)
+            if is_serving and trio.current_time() >= self._heartbeat_at:
                 self._heartbeat_at = trio.current_time() + presence.HEARTBEAT_INTERVAL
-                heartbeat = {presence.HEARTBEAT: self.node, TIMESTAMP: round(uptime() * 1e6)}
+                server = self.records.server if self._is_gateway else None
+                heartbeat = presence.Heartbeat(self.node, server, self._forwarder.receipts).attributes()
+                heartbeat[TIMESTAMP] = round(uptime() * 1e6)
                 with contextlib.suppress(NotStoredError):  # a bridge that cannot publish counts as down
                     await client.publish(heartbeat, synced=False, lifetime=presence.HEARTBEAT_INTERVAL)
             # The wait only saves airtime: the neighbors of a new node have most values.
@@ -524,19 +547,29 @@ class Bridge:
 
     async def _receive_heartbeats(self, client: AsyncClient) -> None:
         while event := await client.receive():
-            if (timestamp := timestamp_of(event)) is not None:
-                self._clocks.local_time(event.id, timestamp / 1e6, trio.current_time())
-            sender = event.attributes.get(presence.HEARTBEAT)
-            if type(sender) is int and self._presence.heard(sender, trio.current_time()) and sender != self.node:
-                self._heartbeat_at = 0.0  # the newcomer need not wait for this bridge's state
+            self._on_heartbeat(event)
+            if self._standby is not None:
+                self._standby.on_event(event)
+
+    def _on_heartbeat(self, event: Received) -> None:
+        now = trio.current_time()
+        if (heartbeat := presence.Heartbeat.of(event.attributes)) is None:
+            return
+        if (timestamp := timestamp_of(event)) is not None:
+            self._clocks.local_time(event.id, timestamp / 1e6, now)
+        if self._presence.heard(heartbeat.node, now) and heartbeat.node != self.node:
+            self._heartbeat_at = 0.0  # the newcomer need not wait for this bridge's state
+        is_own = heartbeat.node == self.node and heartbeat.server is None and not self._is_gateway
+        if self.gateway.term is not None and not is_own:
+            self.gateway.term.on_heartbeat(heartbeat)
 
     # ---- the durable subscriptions ---------------------------------------------------------------------------------
     def _subscriptions(self) -> list[str]:
         # A new version must exceed those of the mesh, even for a topic that only goes out.
-        only_out = [pattern for pattern in self._outbound if pattern not in self.inbound]
+        only_out = [pattern for pattern in self.outbound if pattern not in self.inbound]
         versions = [f"{text} and {VERSION} exists" for text in self._filters(only_out)]
         losses = [f"{PATTERN} exists"] if self.inbound else []
-        return [str(parse(text)) for text in (*self._filters(self.inbound), *versions, *losses)]
+        return [str(parse(text)) for text in (*self._filters(self.inbound), *versions, *losses, f"{SERVER} exists")]
 
     def _filters(self, patterns: Sequence[str]) -> list[str]:
         return [text for pattern in patterns for text in filters_for(self.prefix + pattern)]
@@ -555,12 +588,7 @@ class Bridge:
         self._forwarder = Forwarder(self, checkpoint, self._clocks, self._notices, self._warn)
         for ended in checkpoint.replace_subscriptions(self._subscriptions()):
             self._log(f"the topics have changed; no longer subscribed: {ended}")
-        return AsyncClient(self._control, timeout=math.inf, catch_up=checkpoint, on_gap=self._on_gap)
-
-    def _on_gap(self, gap: Gap) -> None:
-        if gap.reason != "replaced":  # the usual outcome of two writes to one retained topic
-            self._notices.add_gap(gap)
-            self._log(f"gap: {gap}")
+        return self.new_subscriber(checkpoint, self._notices.add_gap)
 
 
 def _first(error: BaseException) -> BaseException:

@@ -1,6 +1,7 @@
 """One connection to an MQTT 5 broker. Paho speaks the protocol, and trio waits for the socket."""
 
 import contextlib
+import ipaddress
 import math
 import socket
 import ssl
@@ -28,10 +29,11 @@ SESSION_EXPIRY = 7 * 86400  # s
 RECEIVE_MAXIMUM = 10_000  # messages that the broker may send ahead of their acknowledgements
 PUBLISH_OVERHEAD = 9  # bytes of a packet besides its topic, properties and payload, at most
 BARRIER = "roamcast/barrier"  # never subscribed
-# A session publishes on this topic, which has no subscribers. Messages that follow the PUBACK reached the broker after
+# A session publishes on this topic, for standbys only. Messages that follow the PUBACK reached the broker after
 # that publication, which bounds their age however long they have waited in the broker or in the socket. A barrier would
 # serve too, but Mosquitto counts it as a change to save.
 WATERMARK = "$roamcast/watermark"
+RELAY_WATERMARK = f"{WATERMARK}/relay"
 # This many seconds pass between two such publications, and a message may seem older by as much.
 WATERMARK_INTERVAL = 0.25
 MAX_PACKET_ID = 65_535
@@ -63,21 +65,27 @@ class Session(NamedTuple):
 
     `claim` returns the payload of each watermark. `on_skip` is called if packet ids are missing before a message.
     Mosquitto numbers a message before it queues it, so there each of those is a message that it has dropped.
+
+    A session without a `will` is a relay's. It ends with its connection, and other bridges do not get its watermarks.
     """
 
     client_id: str
     patterns: Sequence[str]
-    will: Message
+    will: Message | None
     on_message: Callable[[Message, Acknowledge | None], None]
     claim: Callable[[], bytes]
     on_skip: Callable[[], None]
 
 
 class Connection:
-    """A connection with a persistent `session`, or else one for `read`. Both can publish.
+    """A connection with a `session`, or else one for `read` under `client_id`. Both can publish and watch.
 
     `warn` takes lines for the operator. `on_drop` gets each published message that the broker does not take, with the
     reason "too_large" or "refused".
+
+    Attributes:
+        is_local: Whether the broker runs on this host.
+        watermark: The time (s) at which the latest answered watermark was sent, or else the connection began.
     """
 
     def __init__(
@@ -86,7 +94,10 @@ class Connection:
         warn: Callable[[str], None],
         on_drop: Callable[[Message, str], None],
         session: Session | None = None,
+        client_id: str = "",
     ) -> None:
+        self.is_local = True
+        self.watermark = -math.inf
         self.session_present = False
         self.in_flight: dict[int, Message] = {}  # published with QoS 1 and not yet acknowledged, by packet id
         self._address = address
@@ -101,22 +112,23 @@ class Connection:
         self._handled: set[int] = set()
         self._optional: set[int | None] = set()  # the packet ids of subscriptions that the broker may refuse
         self._stored: dict[str, Message] = {}
+        self._stored_at = -math.inf  # s at which a retained message last arrived; a slow link can take long for all
         self._replies: dict[int, trio.Event] = {}  # for the unanswered UNSUBSCRIBE packets, by packet id
         self._watchers: list[tuple[Sequence[str], Callable[[Message], None]]] = []
         self._claims: list[bytes] = []  # the payloads of other bridges' watermarks
         self._packet_id: int | None = None  # of the latest message with QoS 1
         self._acknowledged_at = 0.0  # s at which `in_flight` last shrank at its head, or was empty
         self._watermarks: dict[int, float] = {}  # s at which the unanswered ones were sent, by packet id
-        self._watermark = -math.inf  # s at which the latest answered one was sent, or else the connection began
+        self._is_persistent = session is not None and session.will is not None
         self._polling = trio.CancelScope()
-        client_id = session.client_id if session else ""
+        client_id = session.client_id if session else client_id
         self._client = client = paho.Client(
             CallbackAPIVersion.VERSION2, client_id, protocol=paho.MQTTv5, manual_ack=True
         )
         client.username_pw_set(address.username, address.password)
         if address.tls is not None:
             client.tls_set_context(address.tls)
-        if session is not None:
+        if session is not None and session.will is not None:
             client.will_set(session.will.topic, session.will.payload, qos=1, retain=session.will.retain)
         client.on_connect = self._on_connack
         client.on_message = self._on_message
@@ -127,7 +139,7 @@ class Connection:
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Connect, and serve until cancelled. Raises OSError if the broker is away, and DaemonError if it refuses."""
         client = self._client
-        self._watermark = trio.current_time()
+        self.watermark = trio.current_time()
         stream = await self._connect()
         client.on_socket_register_write = lambda *_: self._polling.cancel()  # paho then writes only in `loop_write`
         try:
@@ -135,9 +147,10 @@ class Connection:
                 await self._step(stream)
             task_status.started()
             watermark_at = -math.inf if self._session else math.inf
+            topic = WATERMARK if self._is_persistent else RELAY_WATERMARK
             while True:
                 if self._session and trio.current_time() >= watermark_at:
-                    self._watermarks[client.publish(WATERMARK, self._session.claim(), qos=1).mid] = trio.current_time()
+                    self._watermarks[client.publish(topic, self._session.claim(), qos=1).mid] = trio.current_time()
                     watermark_at = trio.current_time() + WATERMARK_INTERVAL
                 await self._step(stream, watermark_at)
                 if self.in_flight and trio.current_time() > self._acknowledged_at + REPLY_TIMEOUT:
@@ -151,9 +164,9 @@ class Connection:
 
     async def _connect(self) -> socket.socket:
         address = self._address
-        expiry = SESSION_EXPIRY if self._session else 0
+        expiry = SESSION_EXPIRY if self._is_persistent else 0
         properties = _properties(PacketTypes.CONNECT, SessionExpiryInterval=expiry, ReceiveMaximum=RECEIVE_MAXIMUM)
-        connect = partial(self._client.connect, clean_start=self._session is None, properties=properties)
+        connect = partial(self._client.connect, clean_start=not self._is_persistent, properties=properties)
         try:
             await trio.to_thread.run_sync(connect, address.host, address.port, KEEPALIVE)
         except ssl.SSLCertVerificationError as error:
@@ -164,6 +177,7 @@ class Connection:
         if not isinstance(stream := self._client.socket(), socket.socket):
             raise self._closed_error()
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.is_local = ipaddress.ip_address(stream.getpeername()[0]).is_loopback
         return stream
 
     async def _step(self, stream: socket.socket, deadline: float = math.inf) -> None:
@@ -194,15 +208,10 @@ class Connection:
         """Wait until the broker has handled all packets so far, and its answers have arrived."""
         await self.unsubscribe([BARRIER])
 
-    async def listen(self, seconds: float, claim: bytes | None = None) -> list[bytes]:
-        """Return the payloads of the watermarks that other bridges publish in this time. Call this without a session.
-
-        `claim` is for a bridge that listens at the same time.
-        """
+    async def listen(self, seconds: float) -> list[bytes]:
+        """Return the payloads of the watermarks that bridges publish in this time. Call this without a session."""
         self._claims = []
         self._client.subscribe(WATERMARK, options=SubscribeOptions(qos=0, noLocal=True))
-        if claim is not None:
-            self._client.publish(WATERMARK, claim)
         await self.barrier()
         await trio.sleep(seconds)
         await self.unsubscribe([WATERMARK])
@@ -228,9 +237,9 @@ class Connection:
     async def unsubscribe(self, patterns: Sequence[str]) -> None:
         """End subscriptions, and wait for the reply. Raises OSError if none comes."""
         replied = trio.Event()
-        deadline = trio.current_time() + REPLY_TIMEOUT
+        asked_at = trio.current_time()
         while not replied.is_set():
-            if trio.current_time() > deadline:
+            if trio.current_time() > max(asked_at, self._stored_at) + REPLY_TIMEOUT:
                 raise _no_reply()
             _, packet_id = self._client.unsubscribe(list(patterns))
             self._replies[packet_id or 0] = replied
@@ -295,7 +304,7 @@ class Connection:
             self._replies.pop(mid).set()
 
     def _on_puback(self, client: object, data: object, mid: int, reason: ReasonCode, properties: object) -> None:
-        self._watermark = self._watermarks.pop(mid, self._watermark)
+        self.watermark = self._watermarks.pop(mid, self.watermark)
         self._flushing.unpark_all()
         if mid == next(iter(self.in_flight), None):
             self._acknowledged_at = trio.current_time()
@@ -303,13 +312,16 @@ class Connection:
             self._drop(message, "refused", f"the MQTT broker refuses messages ({reason}); check its ACL and limits")
 
     def _on_message(self, client: object, data: object, packet: paho.MQTTMessage) -> None:
+        if packet.retain:
+            self._stored_at = trio.current_time()
+        for patterns, on_message in self._watchers:
+            if matches(patterns, packet.topic):
+                on_message(_decode(packet))
+                return
         if self._session is None:
             if packet.topic == WATERMARK:
                 self._claims.append(bytes(packet.payload))
-            for patterns, on_message in self._watchers:
-                if matches(patterns, packet.topic):
-                    on_message(_decode(packet))
-            if packet.retain:  # without "retain as published", only stored messages have the flag
+            elif packet.retain:  # without "retain as published", only stored messages have the flag
                 self._stored[packet.topic] = _decode(packet)
             return
         acknowledge = None
@@ -322,7 +334,7 @@ class Connection:
         # The broker may send a copy for each matching pattern. Only the copy for the first one counts.
         identifier = min(getattr(packet.properties, "SubscriptionIdentifier", [1]))
         if not matches(self._session.patterns[: identifier - 1], packet.topic):
-            self._session.on_message(_decode(packet)._replace(queued_at=self._watermark), acknowledge)
+            self._session.on_message(_decode(packet)._replace(queued_at=self.watermark), acknowledge)
         elif acknowledge is not None:
             acknowledge()
 

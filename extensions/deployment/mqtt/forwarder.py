@@ -1,5 +1,6 @@
 """Forwards the events of the bridge's durable subscriptions to the broker, and confirms each once the broker has it."""
 
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 
@@ -7,10 +8,16 @@ import trio
 
 from roamcast.extensions.deployment.mqtt.clocks import RemoteClocks
 from roamcast.extensions.deployment.mqtt.connection import Connection
-from roamcast.extensions.deployment.mqtt.gateways import Gateways
-from roamcast.extensions.deployment.mqtt.loops import LoopGuard
+from roamcast.extensions.deployment.mqtt.gateways import numbering
+from roamcast.extensions.deployment.mqtt.gateways.election import Election
+from roamcast.extensions.deployment.mqtt.gateways.numbering import Arrivals, Run, Verdict
+from roamcast.extensions.deployment.mqtt.gateways.records import AGE_ERROR, Records
+from roamcast.extensions.deployment.mqtt.gateways.relay import Parcel
+from roamcast.extensions.deployment.mqtt.loops import LoopGuard, key_of
 from roamcast.extensions.deployment.mqtt.message import (
+    AGE,
     BEST_EFFORT_LIFETIME,
+    COPY,
     ORIGIN,
     PATTERN,
     UPLINK,
@@ -42,10 +49,13 @@ DELIVERY_TIME = 0.25
 HOLD_INTERVAL = 0.05  # s between two looks at the events that are held
 REPORT_INTERVAL = 10.0  # s after which the queues of a broker without statistics count as empty
 NOTICE_TIME = 30.0  # Seconds after the bridge's last message in which the broker's drops may concern that message.
-AGE_ERROR = 1.0  # s by which a subscription's age may be too low
 _TWO_PATHS = (
     "leaving out messages that also seem to travel through the brokers' own bridges; let only one path carry each "
     "topic, or connect the gateways to the server with --broker"
+)
+_REPEATING = (
+    "equal messages keep coming, from a client that repeats them or in a circle through the brokers' own bridges; "
+    "to end a circle, set bridge_protocol_version mqttv50 on those"
 )
 
 
@@ -60,7 +70,9 @@ class BrokerSide(Protocol):
     value_connection: Connection
     statistics: Statistics
     retained: RetainedValues
-    gateways: Gateways
+    control: Connection
+    records: Records
+    election: Election
 
     def is_inbound(self, topic: str) -> bool: ...
     def share_progress(self, cursors: Mapping[int, str]) -> None: ...
@@ -68,10 +80,11 @@ class BrokerSide(Protocol):
 
 
 class Forwarder:
-    """Serves one term of a bridge, from the state of its `checkpoint`.
+    """Serves a bridge until it stands by, from the state of its `checkpoint`.
 
     Attributes:
         lock: Held from a batch's publication to its confirmation.
+        receipts: The highest number of each server whose message the broker has.
     """
 
     def __init__(
@@ -92,12 +105,23 @@ class Forwarder:
         self._warn = warn
         self._known_publishers = set(checkpoint.cursors)
         self._batch: list[tuple[Received, float]] = []  # events that are not yet forwarded, and their times (s)
-        self._held = HeldEvents()
+        self._held = HeldEvents(self._is_held)
+        self._on_trial: dict[str, list[tuple[Received, float]]] = {}  # those with QoS 0, by topic
+        self._arrivals = Arrivals(checkpoint.notes.get(numbering.NOTE))
+        self.receipts = self._arrivals.receipts()
+        self._parcels: deque[Parcel] = deque()
+        self._unanswered: deque[tuple[int, Parcel]] = deque()  # each with the count of held events up to its last
+        self._receiving = trio.CancelScope()
         self._reorder_buffer: ReorderBuffer[tuple[Received, float]] = ReorderBuffer()
 
     @property
     def is_holding(self) -> bool:
         return bool(self._held)
+
+    def put_parcel(self, parcel: Parcel) -> None:
+        """Forward a relay's events too, and answer once the broker has them."""
+        self._parcels.append(parcel)
+        self._receiving.cancel()
 
     async def run(self, subscriber: AsyncClient) -> None:
         """Forward one batch at a time, so that a crash repeats at most one. The rest waits in the publishers' logs."""
@@ -111,15 +135,38 @@ class Forwarder:
                     self._confirm(subscriber)
             except CheckpointError as error:
                 self._warn(f"holding events back: {error}")
+                self._side.election.on_stuck(trio.current_time())
                 await trio.sleep(TICK)
 
     def _confirm(self, subscriber: AsyncClient) -> None:
+        arrivals = self._arrivals
+        if arrivals.has_changed:
+            self._checkpoint.note(numbering.NOTE, arrivals.encode(), is_synced=arrivals.has_new_term)
+            arrivals.has_changed = arrivals.has_new_term = False
+            self.receipts = arrivals.receipts()
         if not self._held:
             subscriber.confirm()
         elif self._held.last_taken is not None:
             subscriber.confirm(self._held.last_taken)
         if self._side.is_ready:
+            self._answer_parcels()
             self._side.share_progress(self._checkpoint.cursors)
+
+    def _answer_parcels(self) -> None:
+        while self._unanswered and self._unanswered[0][0] <= self._held.taken:
+            _, parcel = self._unanswered.popleft()
+            for cursor in parcel.cursors:
+                self._side.records.cursors.add(cursor)
+            self._side.control.publish(parcel.answer(), qos=0)
+
+    def _admit_parcels(self) -> None:
+        while self._parcels:
+            parcel = self._parcels.popleft()
+            for gap in parcel.gaps:
+                self._notices.add_gap(gap)
+            for event in parcel.events:
+                self._admit(event)
+            self._unanswered.append((self._held.taken + len(self._held), parcel))
 
     def _read_report(self, now: float) -> None:
         """Set the pace by the broker's latest statistics, and tell its subscribers if it has dropped messages."""
@@ -134,35 +181,86 @@ class Forwarder:
             # If the broker drops the notice too, its next report repeats it.
             if report.dropped > 0 and now < self.pacer.sent_at + NOTICE_TIME:
                 self._warn("the MQTT broker drops messages for a slow or absent client; raise its max_queued_messages")
-                self._notices.add_overflow(self._side.node)
+                self._notices.add_loss(self._side.node, "slow_subscriber")
 
     async def _fill_batch(self, subscriber: AsyncClient) -> None:
         """Wait for an event, and add those that have already arrived and may leave."""
         while True:
             now = trio.current_time()
             self._read_report(now)
+            self._admit_parcels()
+            self._release(now)
             room = self.pacer.room(now) - len(self._batch)
             self._batch += self._held.take(now, room, MAX_BATCH - len(self._batch))
             if len(self._batch) >= MAX_BATCH:
                 return
             withhold_credit(subscriber, bool(self._held))
-            timeout = min(max(self._reorder_buffer.deadline - now, 0), HOLD_INTERVAL if self._held else TICK)
-            event = await subscriber.receive(0 if self._batch or self._notices else timeout, confirm=False)
+            if self._batch or self._notices:
+                event = await subscriber.receive(0, confirm=False)
+            else:
+                event = await self._await_event(subscriber, now)
             if event is not None:
                 self._admit(event)
-            self._batch += self._reorder_buffer.take_overdue(trio.current_time())
+            self._pass(self._reorder_buffer.take_overdue(trio.current_time()))
             if event is None:
                 return
 
+    async def _await_event(self, subscriber: AsyncClient, now: float) -> Received | None:
+        """Return the next event, or None once other work is due."""
+        interval = HOLD_INTERVAL if self._held or self._on_trial or self._unanswered else TICK
+        timeout = min(max(self._reorder_buffer.deadline - now, 0), interval)
+        with trio.CancelScope() as self._receiving:
+            return await subscriber.receive(timeout, confirm=False)
+        return None
+
     def _admit(self, event: Received) -> None:
         """Queue an event. Those with QoS 0 pass the held ones, because they soon go stale."""
-        if timestamp_of(event) is not None or event.attributes.get(BEST_EFFORT) is True:
-            self._batch += self._in_order(event)
-            return
+        now = trio.current_time()
         delay = 0.0
-        if self._side.statistics.has_uplink and UPLINK in event.attributes and not self._is_own(event):
-            delay = self.loop_guard.delay(self._local_topic(str(event.attributes.get(TOPIC))) or "")
-        self._held.put(event, trio.current_time(), delay)
+        if (topic := self._guarded_topic(event)) is not None:
+            delay = self.loop_guard.on_arrival(topic, key_of(topic, event.payload), self._has_uplinks(event), now)
+        if timestamp_of(event) is not None or event.attributes.get(BEST_EFFORT) is True:
+            self._pass(self._in_order(event))
+        else:
+            self._held.put(event, now, delay)
+
+    def _pass(self, events: list[tuple[Received, float]]) -> None:
+        """Add events with QoS 0 to the batch, unless the loop guard holds their topic."""
+        for event, received_at in events:
+            topic = self._guarded_topic(event)
+            if topic is not None and (
+                topic in self._on_trial or self.loop_guard.is_on_trial(topic, trio.current_time())
+            ):
+                self._on_trial.setdefault(topic, []).append((event, received_at))
+            else:
+                self._batch.append((event, received_at))
+
+    def _release(self, now: float) -> None:
+        for topic, events in list(self._on_trial.items()):
+            while events:
+                are_equal = all(event.payload == events[0][0].payload for event, _ in events)
+                index = (
+                    -1 if are_equal and self.loop_guard.is_on_trial(topic, now) else 0
+                )  # the oldest may have expired
+                if self._is_held(events[index][0], now):
+                    break
+                self._batch.append(events.pop(index))
+            if not events:
+                del self._on_trial[topic]
+
+    def _is_held(self, event: Received, now: float) -> bool:
+        topic = self._guarded_topic(event)
+        return topic is not None and not self.loop_guard.releases(topic, key_of(topic, event.payload), now)
+
+    def _guarded_topic(self, event: Received) -> str | None:
+        """Return the broker's topic for a message of another broker, which an uplink could bring too."""
+        topic = event.attributes.get(TOPIC)
+        if not isinstance(topic, str) or ORIGIN not in event.attributes or self._is_own(event):
+            return None
+        return self._local_topic(topic)
+
+    def _has_uplinks(self, event: Received) -> bool:
+        return self._side.statistics.has_uplink and UPLINK in event.attributes
 
     def _in_order(self, event: Received) -> list[tuple[Received, float]]:
         """Return the events that can be forwarded now that this one has arrived, with their times of arrival (s).
@@ -198,7 +296,8 @@ class Forwarder:
         for notice in self._notices.take():
             connection.publish(notice)
         for event, received_at in self._batch:
-            self._forward(event, received_at, connection)
+            if (new := self._unless_repeated(event)) is not None:
+                self._forward(new, received_at, connection)
         self._batch.clear()
         if unacknowledged := await _unacknowledged(connection):
             await self._wait_until_restored()
@@ -206,6 +305,33 @@ class Forwarder:
             if not message.retain:
                 await self._retry(message)
         await self._forward_batch()  # the notices for dropped messages
+
+    def _unless_repeated(self, event: Received) -> Received | None:
+        """Return an event as the broker should get it, or None for a mark or for a message that it has had."""
+        if event.retain is not None:  # its version decides
+            return event
+        verdict = Verdict.IN_ORDER
+        if self._side.records.is_shared:
+            verdict = self._side.records.cursors.on_event(event.id, event.attributes.get(BEST_EFFORT) is not True)
+        if verdict is Verdict.DUPLICATE:
+            return None
+        if verdict is Verdict.LATE:
+            event = event._replace(late=True)
+        run = Run.of(event.attributes)
+        if run is None:
+            return event
+        return None if self._is_own(event) else self._in_servers_order(event, run)
+
+    def _in_servers_order(self, event: Received, run: Run) -> Received | None:
+        attributes = event.attributes
+        if COPY in attributes:
+            event = event._replace(attributes={**attributes, TOPIC: attributes[COPY]})
+        elif TOPIC not in attributes and PATTERN not in attributes:
+            if self._arrivals.on_mark(run) and self._side.inbound:
+                self._notices.add_loss(publisher_of(event), "takeover")
+            return None
+        verdict = self._arrivals.on_message(run, event.late)
+        return None if verdict is Verdict.DUPLICATE else event._replace(late=verdict is Verdict.LATE)
 
     def _forward(self, event: Received, received_at: float, connection: Connection) -> None:
         topic = event.attributes.get(TOPIC)
@@ -227,8 +353,8 @@ class Forwarder:
         is_wanted = self._side.is_inbound(topic) and not self._is_own(event)
         if message.is_stripped and is_wanted:
             self._notices.add_drop(message, "properties")
-        may_circle = is_wanted and message.has_uplink and self._side.statistics.has_uplink and not message.dropped
-        is_copy = may_circle and self.loop_guard.withholds(message, now - age)
+        may_circle = is_wanted and ORIGIN in event.attributes and not message.dropped
+        is_copy = may_circle and self._is_circling(event, message, now - age)
         if message.retain and now <= message.expires_at:
             self._side.retained.from_mesh(message, age, stored=event.recovered, is_copy=is_copy)
             if event.recovered:
@@ -242,16 +368,32 @@ class Forwarder:
         elif is_wanted:
             self._deliver(message, connection)
 
+    def _is_circling(self, event: Received, message: Message, published_at: float) -> bool:
+        """Return whether the loop guard withholds a message. A mere suspicion brings a notice."""
+        key = key_of(message.topic, message.payload)
+        if self.loop_guard.withholds(message.topic, key, self._has_uplinks(event), published_at, trio.current_time()):
+            return True
+        if self.loop_guard.take_suspicion(message.topic, key):
+            self._warn(f"{message.topic}: {_REPEATING}")
+            self._notices.add_drop(message, "repeating")
+        return False
+
     def _local_topic(self, topic: str) -> str | None:
         """Return the broker's topic for one of the mesh, or None if that belongs to another site."""
         return topic.removeprefix(self._side.prefix) if topic.startswith(self._side.prefix) else None
 
     def _is_own(self, event: Received) -> bool:
         """Return whether an event has come from this broker, through any of its gateways."""
-        return self._side.gateways.is_origin(publisher_of(event), event.attributes.get(ORIGIN))
+        return self._side.records.is_origin(publisher_of(event), event.attributes.get(ORIGIN))
 
     def _may_predate_start(self, event: Received, age: float) -> bool:
-        """After a reboot without a synchronized clock, a publisher that is met for the first time sends all its log."""
+        """After a reboot without a synchronized clock, a publisher that is met for the first time sends all its log.
+
+        Likewise, a gateway copies the server's journal for all bridges, however young those are.
+        """
+        original_age = event.attributes.get(AGE)
+        if type(original_age) is int:
+            return age + original_age > self._checkpoint.age() + 2 * AGE_ERROR
         is_new = age > AGE_ERROR and publisher_of(event) not in self._known_publishers
         return is_new and age > self._checkpoint.age() + AGE_ERROR
 

@@ -5,8 +5,10 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
+from roamcast.extensions.deployment.mqtt.gateways.numbering import NUMBER, SERVER, Run
 from roamcast.extensions.deployment.mqtt.topics import TOPIC, is_text, is_topic
 from roamcast.node.client.received import Received
+from roamcast.node.filters.language import MAX_VALUE
 from roamcast.node.host.control import protocol
 from roamcast.node.wire.options import BEST_EFFORT, VERSION
 
@@ -19,6 +21,8 @@ PREDECESSOR = "mqtt_after"  # attribute: the fields of a `Predecessor`
 PATTERN = "mqtt_topics"  # attribute, in place of the topic: the pattern of the messages that a broker has lost
 BACKLOG = "mqtt_backlog"  # attribute: true if the message has waited for the end of an outage
 UPLINK = "mqtt_uplink"  # attribute: true if the message's broker has a bridge of its own
+COPY = "mqtt_copy"  # attribute, in place of the topic: that of a gateway's copy which only bridges should get
+AGE = "mqtt_age"  # attribute of a gateway's copy: s from the original to the copy
 MAX_EXPIRY = 2**32 - 1
 # A message with QoS 0 takes at most this many seconds from one broker to another, which covers a repair.
 BEST_EFFORT_LIFETIME = 3.0
@@ -66,6 +70,9 @@ class Message(NamedTuple):
     is_pattern: bool = False  # the message stands in for lost ones, whose pattern is `topic`
     is_backlog: bool = False  # it has waited for the end of an outage
     has_uplink: bool = False  # its first broker has a bridge of its own
+    run: Run | None = None  # set by a gateway; a mark has nothing else
+    numbered_at: float = math.inf  # s; only for a copy from the server's journal
+    is_hidden: bool = False  # a copy that the programs in the mesh have had
 
     @property
     def version(self) -> int:
@@ -86,9 +93,30 @@ class Message(NamedTuple):
         return None if self.expires_at == math.inf else min(max(math.ceil(self.expires_at - now), 1), MAX_EXPIRY)
 
 
+def placeholder(message: Message, reason: str) -> Message:
+    """Return the message that stands in for a dropped one, with its topic and its number."""
+    topic = message.topic.encode()[:MAX_VALUE].decode(errors="ignore")
+    return Message(
+        topic,
+        b"",
+        retain=False,
+        dropped=reason,
+        is_pattern=message.is_pattern,
+        run=message.run,
+        numbered_at=message.numbered_at,
+        is_hidden=message.is_hidden,
+    )
+
+
 def attributes_of(message: Message, origin: str, now: float) -> dict[str, object]:
     """Return the attributes of the event for a message of the broker `origin`."""
-    attributes: dict[str, object] = {PATTERN if message.is_pattern else TOPIC: message.topic, ORIGIN: origin}
+    attributes = _subject_of(message)
+    attributes[ORIGIN] = origin
+    if message.run is not None and not message.retain:  # versions order the retained values
+        attributes[NUMBER] = list(message.run)
+    age = max(now - message.numbered_at, 0)
+    if message.numbered_at < math.inf:
+        attributes[AGE] = round(age)
     if message.version:
         attributes[VERSION] = message.version
     if expiry := message.expiry(now):
@@ -99,11 +127,22 @@ def attributes_of(message: Message, origin: str, now: float) -> dict[str, object
         attributes[DROPPED] = message.dropped
     if message.is_stripped:
         attributes[STRIPPED] = True
-    if message.is_backlog:
+    if message.is_backlog or age >= BEST_EFFORT_LIFETIME:
         attributes[BACKLOG] = True
     if message.has_uplink:
         attributes[UPLINK] = True
     return attributes | {PROPERTIES[name][0]: value for name, value in message.properties.items()}
+
+
+def _subject_of(message: Message) -> dict[str, object]:
+    """Return the attributes by which subscriptions match a message."""
+    if message.is_pattern:
+        return {PATTERN: message.topic}
+    if message.run is not None and not message.topic:
+        return {SERVER: message.run.server}
+    if message.run is not None and message.is_hidden:
+        return {SERVER: message.run.server, COPY: message.topic}
+    return {TOPIC: message.topic}
 
 
 def message_of(event: Received, now: float) -> Message:

@@ -40,9 +40,9 @@ class Notices:
     def add_gap(self, gap: Gap) -> None:
         self._notices.append(Notice(gap.publisher, gap.after, gap.before, gap.reason))
 
-    def add_overflow(self, node: int) -> None:
-        """Note that the broker of a node's bridge has dropped messages for one of its subscribers."""
-        self._notices.append(Notice(node, None, None, "slow_subscriber"))
+    def add_loss(self, node: int, reason: str) -> None:
+        """Note a loss that a node's bridge has found, but whose messages it cannot name."""
+        self._notices.append(Notice(node, None, None, reason))
 
     def add_drop(self, message: Message, reason: str) -> None:
         """Note that a message does not reach the broker whole. One that no event has brought needs no notice."""

@@ -13,11 +13,11 @@ from roamcast.extensions.deployment.mqtt.message import (
     TIMESTAMP,
     Message,
     attributes_of,
+    placeholder,
 )
 from roamcast.extensions.deployment.mqtt.ordering import Predecessors
 from roamcast.node.client.asynchronous import AsyncClient
 from roamcast.node.client.errors import ClientError, NotStoredError
-from roamcast.node.filters.language import MAX_VALUE
 from roamcast.node.host.boot import uptime
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
@@ -46,10 +46,12 @@ class Outbox:
 
     Attributes:
         lock: Held while messages are published, but not yet acknowledged.
+        on_commit: Gets each batch once it is on the node's disk, before any callback for its messages.
     """
 
     def __init__(self, origin: str, warn: Callable[[str], None]) -> None:
         self.lock = trio.Lock()
+        self.on_commit: Callable[[list[Message]], None] = lambda _: None
         self._origin = origin
         self._warn = warn
         self._queue: deque[tuple[Message, list[Callable[[], None]]]] = deque()
@@ -78,7 +80,7 @@ class Outbox:
         """Append a message. A full queue drops only best-effort messages, because the broker limits the others."""
         if message.is_best_effort and self.is_full:
             self._warn(f"dropping messages with QoS 0, because the node is away or congested; {_ADVICE}")
-            message = _placeholder(message, "overflow")
+            message = placeholder(message, "overflow")
             if message.topic in self._overflowed or len(self._overflowed) >= MAX_MESSAGES:
                 return
             self._overflowed.add(message.topic)
@@ -136,8 +138,9 @@ class Outbox:
             await self._retry_until_stored(node.sync)
             self._needs_sync = False
         self._backlog = max(self._backlog - count, 0)
-        for _ in range(count):
-            message, callbacks = self._queue.popleft()
+        batch = [self._queue.popleft() for _ in range(count)]
+        self.on_commit([message for message, _ in batch])
+        for message, callbacks in batch:
             self._bytes -= len(message.payload)
             self._count(message, -1)
             for callback in callbacks:
@@ -166,7 +169,7 @@ class Outbox:
         now = trio.current_time()
         is_due = now >= self._reported_at.get(message.topic, -math.inf) + BEST_EFFORT_LIFETIME
         if is_due and self._stale_placeholders.try_consume(1, now):
-            await self._publish(node, _placeholder(message, "expired"))
+            await self._publish(node, placeholder(message, "expired"))
             self._reported_at.put(message.topic, now)
 
     def _next_timestamp(self, message: Message) -> int:
@@ -184,7 +187,7 @@ class Outbox:
             return
         if now > message.expires_at:
             if message.topic not in self._outdated:
-                await self._publish(node, _placeholder(message, "expired"))
+                await self._publish(node, placeholder(message, "expired"))
                 self._outdated.add(message.topic)
             return
         self._outdated.discard(message.topic)
@@ -213,12 +216,7 @@ class Outbox:
                 await self._publish(node, message._replace(properties={}, is_stripped=True))
             elif not message.dropped:
                 self._warn(f"{message.topic}: dropped a message: {error}")
-                await self._publish(node, _placeholder(message, "too_large"))
+                await self._publish(node, placeholder(message, "too_large"))
         else:
             if message.has_qos_0:
                 self._predecessors.add(message.topic, self._timestamp, len(message.payload))
-
-
-def _placeholder(message: Message, reason: str) -> Message:
-    topic = message.topic.encode()[:MAX_VALUE].decode(errors="ignore")
-    return Message(topic, b"", retain=False, dropped=reason, is_pattern=message.is_pattern)

@@ -7,6 +7,7 @@ at the rate at which they drained before. While the subscribers keep up, that ra
 
 import math
 from collections import deque
+from collections.abc import Callable
 from typing import NamedTuple
 
 from roamcast.extensions.deployment.mqtt.message import BACKLOG
@@ -104,14 +105,18 @@ class HeldEvents:
 
     Attributes:
         last_taken: The latest event that has left.
+        taken: The number of events that have left.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, is_held: Callable[[Received, float], bool] = lambda _event, _now: False) -> None:
+        """An event also waits while it `is_held` at the current time."""
         self.last_taken: Received | None = None
+        self.taken = 0
+        self._is_held = is_held
         self._queue: deque[_Held] = deque()
 
-    def __bool__(self) -> bool:
-        return bool(self._queue)
+    def __len__(self) -> int:
+        return len(self._queue)
 
     def put(self, event: Received, now: float, delay: float) -> None:
         """Append an event that waits for at least `delay`."""
@@ -123,9 +128,10 @@ class HeldEvents:
         while self._queue and len(taken) < limit:
             event, received_at, due_at = self._queue[0]
             is_backlog = event.age + now - received_at >= BACKLOG_AGE or BACKLOG in event.attributes
-            if now < due_at or (is_backlog and len(taken) >= room):
+            if now < due_at or (is_backlog and len(taken) >= room) or self._is_held(event, now):
                 break
             self._queue.popleft()
             self.last_taken = event
+            self.taken += 1
             taken.append((event, received_at))
         return taken

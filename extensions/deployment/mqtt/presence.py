@@ -1,14 +1,48 @@
 """A heartbeat failure detector for bridges. Its results are retained messages, like Mosquitto's notifications."""
 
-from collections.abc import Iterable
+from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from roamcast.extensions.deployment.mqtt.gateways.numbering import Number
 from roamcast.extensions.deployment.mqtt.message import Message
 
 HEARTBEAT = "mqtt_bridge"  # the attribute of a heartbeat event: the node's id
+SERVES = "mqtt_serves"  # an attribute of a gateway's heartbeat: the server's id
+RECEIPTS = (
+    "mqtt_receipts"  # an attribute of a heartbeat: for each server, its id and the highest number that is handled
+)
 HEARTBEAT_INTERVAL = 10.0  # s
 TIMEOUT = 35.0  # s
 PREFIX = "roamcast/bridge/"
 STATES = f"{PREFIX}+/state"
+
+
+class Heartbeat(NamedTuple):
+    node: int
+    server: int | None  # the id of the server whose gateway the bridge is
+    receipts: Mapping[int, Number]  # by server
+
+    @classmethod
+    def of(cls, attributes: Mapping[str, object]) -> Heartbeat | None:
+        """Return an event's heartbeat, if it is one. Invalid attributes are ignored."""
+        node, server, rows = map(attributes.get, (HEARTBEAT, SERVES, RECEIPTS))
+        if type(node) is not int:
+            return None
+        receipts = {}
+        if isinstance(rows, list):
+            valid = (row for row in rows if isinstance(row, list) and list(map(type, row)) == [int] * 3)
+            receipts = {row[0]: Number(*row[1:]) for row in valid}
+        return cls(node, server if type(server) is int else None, receipts)
+
+    def attributes(self) -> dict[str, object]:
+        attributes: dict[str, object] = {HEARTBEAT: self.node}
+        if self.server is not None:
+            attributes[SERVES] = self.server
+        if self.receipts:
+            attributes[RECEIPTS] = [[server, *number] for server, number in self.receipts.items()]
+        return attributes
 
 
 def state_message(node: object, up: bool) -> Message:
@@ -29,9 +63,9 @@ class Presence:
         self._deadlines[str(node)] = now + TIMEOUT
         return was_down
 
-    def reachable(self, now: float) -> set[str]:
-        """Return the nodes whose bridges count as up."""
-        return {node for node, deadline in self._deadlines.items() if now < deadline}
+    def nodes(self) -> set[int]:
+        """Return the nodes of all bridges that the broker has heard of."""
+        return {int(node) for node in self._deadlines if node.isdecimal()}
 
     def connected(self, stored: Iterable[Message], now: float) -> None:
         """Note the states in the broker. Those that this bridge published before its restart must time out too."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import random
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -13,6 +14,12 @@ SESSION = "$roamcast/session"  # retained, and so shares the fate of the retaine
 # Mosquitto's plug-in persist-sqlite saves the session, but no topic that begins with $. This copy outlasts it.
 SESSION_COPY = f"{PREFIX}session"
 CLIENT_ID = "roamcast-bridge"  # the same for all gateways, so that the broker admits only one at a time
+VALUES_CLIENT_ID = f"{CLIENT_ID}-values"  # likewise, so that a replaced gateway can publish no more
+
+
+def unique_client_id() -> str:
+    """Return an id of at most 23 characters, which every broker accepts (MQTT 5.0, section 3.1.3.1)."""
+    return f"roamcast-{random.getrandbits(48):012x}"
 
 
 class SessionRecord(NamedTuple):

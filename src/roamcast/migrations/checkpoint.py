@@ -2,7 +2,7 @@
 
 Version 0 has two forms. The later one has the tables of version 1. The earlier one, with another `application_id`, has
 times and event ids in place of cursors. Version 2 adds the date of each subscription's start, and the table
-`claims`. Its cursors may count the settled claims.
+`claims`. Its cursors may count the settled claims. Version 3 adds the table `notes`.
 """
 
 import ast
@@ -12,11 +12,12 @@ from pathlib import Path
 
 from roamcast.migrations.formats import Format
 
-FORMAT = Format("a client's checkpoint", 2)
+FORMAT = Format("a client's checkpoint", 3)
 APPLICATION_ID = 0x524F4132
 _APPLICATION_ID_WITHOUT_CURSORS = 0x524F414D
 DATES = "dates (filter PRIMARY KEY, unix_time, is_synchronized)"
 CLAIMS = "claims (number INTEGER PRIMARY KEY, start, end, filter, start_date, end_date)"  # dates if synchronized
+NOTES = "notes (name PRIMARY KEY, text)"
 
 type NormalForm = Callable[[str, object], str]  # of a filter and its area, which may be None
 
@@ -38,9 +39,12 @@ def upgrade(database: sqlite3.Connection, normal_form: NormalForm, before_boot: 
     """Bring a checkpoint up to date, within the caller's transaction. `before_boot` is the earliest start (s)."""
     if _pragma(database, "application_id") == _APPLICATION_ID_WITHOUT_CURSORS:
         _add_cursors(database, normal_form, before_boot)
-    if _pragma(database, "user_version") < FORMAT.version:
+    version = _pragma(database, "user_version")
+    if version < 2:
         database.execute(f"CREATE TABLE {DATES}")
         database.execute(f"CREATE TABLE {CLAIMS}")
+    if version < 3:
+        database.execute(f"CREATE TABLE {NOTES}")
         label(database)
 
 

@@ -1,11 +1,13 @@
-"""The checkpoint of a subscriber with two subscriptions and a claim, which has read one event of node 1."""
+"""The checkpoint of a subscriber with two subscriptions, a claim and a note, which has read one event of node 1."""
 
+import contextlib
 import json
 import tempfile
 from pathlib import Path
 
 from roamcast import Client
 from roamcast.migrations.checkpoint import FORMAT
+from roamcast.node.client.checkpoint_file import CheckpointFile
 from tests.migrations.databases import definitions, query, shape
 from tests.node.support.host.field_hosts import PATIENCE
 from tests.node.support.host.loopback_node import Node
@@ -28,6 +30,8 @@ def write(folder):
                 client.unsubscribe("m > 0")
                 client.publish({"n": 1})
                 client.receive(PATIENCE)
+            with contextlib.closing(CheckpointFile(folder / "checkpoint")) as checkpoint:
+                checkpoint.note("name", "text")
         finally:
             node.end()
 

@@ -391,7 +391,7 @@ async def test_a_bridge_with_other_topics_ends_its_earlier_subscriptions():
         site.stop_bridge()
         site.start_bridge([], ["t"])
         await trio.sleep(1)
-    assert list(site.checkpoint.subscriptions) == ["mqtt_topics exists", 'topic = "t"']
+    assert list(site.checkpoint.subscriptions) == ["mqtt_topics exists", "mqtt_server exists", 'topic = "t"']
 
 
 @virtual_time

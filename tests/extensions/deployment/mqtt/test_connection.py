@@ -243,7 +243,6 @@ async def test_only_a_session_outlasts_its_connection_and_leaves_a_retained_will
 async def test_a_watermark_that_is_not_its_own_reveals_another_bridge(topic):
     async def answer():
         assert (await broker.expect(SUBSCRIBE)).endswith(WATERMARK.encode() + b"\4")  # not local
-        assert WATERMARK.encode() in await broker.expect(PUBLISH)
         for _ in range(2):
             packet_id = (await broker.expect(UNSUBSCRIBE))[:2]
             await broker.send(PUBLISH, len(topic).to_bytes(2) + topic.encode() + b"\0theirs")
@@ -254,7 +253,7 @@ async def test_a_watermark_that_is_not_its_own_reveals_another_bridge(topic):
         while not broker.connection._accepted:
             await trio.sleep(0)
         nursery.start_soon(answer)
-        assert await broker.connection.listen(0, b"own") == [b"theirs"] * 2 * (topic == WATERMARK)
+        assert await broker.connection.listen(0) == [b"theirs"] * 2 * (topic == WATERMARK)
 
 
 @pytest.mark.parametrize(("packet_ids", "skips"), [([7, 8, 9], 0), ([65534, 65535, 1], 0), ([7, 9, 10, 20], 2)])

@@ -1,9 +1,19 @@
 """Messages between brokers that have uplinks, in virtual time. test_sites.py uses real ones."""
 
+import random
+
 import pytest
 import trio
 
-from roamcast.extensions.deployment.mqtt.loops import COPY_TIME, FIRST_CUT, MAX_LAP, UPLINK_DELAY, LoopGuard
+from roamcast.extensions.deployment.mqtt.loops import (
+    COPY_TIME,
+    MAX_LAP,
+    NOTICE_LAPS,
+    TRIAL_LAPS,
+    UPLINK_DELAY,
+    LoopGuard,
+    key_of,
+)
 from roamcast.extensions.deployment.mqtt.message import Message
 from tests.node.support.host.mqtt_world import mesh
 from tests.support.trio_tests import trio_test
@@ -11,25 +21,54 @@ from tests.support.trio_tests import trio_test
 TOGGLE = Message("farm/valve", b"toggle", retain=False)
 
 
-def test_a_message_is_a_copy_only_if_the_broker_had_an_equal_one_at_about_its_time():
+def is_withheld(guard, message, now, has_uplinks=True):
+    key = key_of(message.topic, message.payload)
+    guard.on_arrival(message.topic, key, has_uplinks, now)
+    return guard.withholds(message.topic, key, has_uplinks, now, now)
+
+
+@pytest.mark.parametrize(("age", "has_uplinks", "is_copy"), [(0, True, True), (0, False, False), (1, True, False)])
+def test_a_message_is_a_copy_only_between_uplinks_and_if_the_broker_has_just_had_it(age, has_uplinks, is_copy):
     guard = LoopGuard()
     for now in (1e6, 2e6):
         guard.from_broker(TOGGLE, now)
-        assert not guard.withholds(TOGGLE._replace(payload=b"other"), now)
-        assert guard.delay(TOGGLE.topic) == 0
-        assert guard.withholds(TOGGLE, now + COPY_TIME)
-        assert guard.delay(TOGGLE.topic) == guard.delay("unknown") == UPLINK_DELAY
-        assert not guard.withholds(TOGGLE, now + COPY_TIME + 1)
+        assert is_withheld(guard, TOGGLE, now + COPY_TIME + age, has_uplinks) == is_copy
 
 
-@pytest.mark.parametrize(("lap", "cuts"), [(MAX_LAP - 0.01, [FIRST_CUT, 2 * FIRST_CUT]), (MAX_LAP + 0.01, [])])
-def test_only_quick_laps_are_cut_and_ever_more_rarely(lap, cuts):
+def test_uplinks_are_no_evidence_on_a_topic_whose_message_has_come_by_the_mesh_alone():
     guard = LoopGuard()
-    for start in (1e6, 2e6):
-        assert [count for count in range(1, 200) if guard.withholds(TOGGLE, start + count * lap)] == cuts
+    other = TOGGLE._replace(topic="farm/pump")
+    assert guard.on_arrival(TOGGLE.topic, 0, True, 1e6) == UPLINK_DELAY
+    assert not is_withheld(guard, TOGGLE._replace(payload=b"other"), 1e6)
+    for now in (2e6, 3e6):
+        for message in (TOGGLE, other):
+            guard.from_broker(message, now)
+        assert [is_withheld(guard, message, now) for message in (TOGGLE, other)] == [False, True]
 
 
-def share_a_server(sites, delay):
+@pytest.mark.parametrize(("lap", "notices"), [(MAX_LAP - 0.01, [NOTICE_LAPS]), (MAX_LAP + 0.01, [])])
+def test_quick_equal_messages_are_neither_held_nor_dropped_and_bring_one_notice(lap, notices):
+    guard = LoopGuard()
+    suspected = []
+    for count in range(1, 200):
+        assert not is_withheld(guard, TOGGLE, count * lap)
+        assert not guard.is_on_trial(TOGGLE.topic, count * lap)
+        suspected += [count] * guard.take_suspicion(TOGGLE.topic, key_of(TOGGLE.topic, TOGGLE.payload))
+    assert suspected == notices
+
+
+@pytest.mark.seeds(20, extended=100)
+def test_two_sites_that_send_the_same_bursts_at_any_period_lose_nothing(seed):
+    rng = random.Random(seed)
+    guard = LoopGuard()
+    period, burst = 10 ** rng.uniform(-1.5, 0.7), rng.choice([1, 1, 3, 8])
+    for count in range(100 * burst):
+        now = count // burst * period + count % burst * 0.001
+        guard.from_broker(TOGGLE, now)
+        assert not is_withheld(guard, TOGGLE, now, has_uplinks=False)
+
+
+def share_a_server(sites, delay, is_announced=True):
     """Copy each broker's messages on farm/ to the others without their marks, as uplinks with MQTT 3.1.1 do."""
     at_server = []
 
@@ -51,7 +90,8 @@ def share_a_server(sites, delay):
 
     for site in sites:
         site.broker.relays.append(uplink(site))
-        site.broker.status["$SYS/broker/connection/up/state"] = b"1"
+        if is_announced:
+            site.broker.status["$SYS/broker/connection/up/state"] = b"1"
         site.start_bridge()
     return at_server
 
@@ -69,16 +109,43 @@ async def test_copies_between_three_brokers_do_not_multiply_even_if_the_server_i
     assert all(1 <= len(site.seen()) <= most_copies for site in sites)
 
 
+@pytest.mark.extended_after(1)
+@pytest.mark.parametrize(
+    ("brokers", "delay", "qos", "retain"),
+    [(2, 0.1, 1, False), (2, 0.1, 0, False), (2, 0.3, 1, True), (3, 0.05, 1, False), (3, 0.3, 0, False)],
+)
+@trio_test(virtual_time=True)
+async def test_a_circle_through_hidden_uplinks_ends_and_later_messages_come_once(brokers, delay, qos, retain):
+    async with mesh(brokers, bridged=False) as sites:
+        at_server = share_a_server(sites, delay, is_announced=False)
+        await trio.sleep(5)
+        sites[0].write("farm/valve", "toggle", qos, retain)
+        for _ in range(40):
+            await trio.sleep(0.5)
+            assert len(at_server) < 100 * brokers
+        laps = len(at_server)
+        await trio.sleep(COPY_TIME)
+        assert len(at_server) == laps
+        sites[0].write("farm/valve", "next", qos, retain)
+        await trio.sleep(5)
+    copies = [site.seen().count("next") for site in sites]
+    assert min(copies) >= 1
+    if retain:  # the versions end such a circle during the first hold, which leaves no evidence
+        assert max(copies) <= 2 * TRIAL_LAPS
+    else:
+        assert max(copies) <= (1 if qos else brokers)
+
+
 @pytest.mark.extended
 @trio_test(virtual_time=True)
 async def test_a_client_that_polls_between_two_brokers_with_uplinks_loses_nothing():
     async with mesh(bridged=False) as (a, b):
         share_a_server([a, b], 0.1)
         await trio.sleep(5)
-        for _ in range(2 * FIRST_CUT):
+        for _ in range(2 * NOTICE_LAPS):
             a.write("meter/get", "power", retain=False)
             await trio.sleep(1)
-    assert (len(b.seen()), b.notices()) == (2 * FIRST_CUT, [])
+    assert (len(b.seen()), b.notices()) == (2 * NOTICE_LAPS, [])
 
 
 @trio_test(virtual_time=True)

@@ -7,7 +7,7 @@ import time
 import pytest
 from paho.mqtt import client as paho
 
-from roamcast.extensions.deployment.mqtt.loops import FIRST_CUT
+from roamcast.extensions.deployment.mqtt.loops import COPY_TIME, NOTICE_LAPS, TRIAL_LAPS
 from tests.node.support.host.loopback_node import node, nodes
 from tests.node.support.host.mosquitto_site import QUIET, WAIT, Site, sites, until
 
@@ -21,17 +21,18 @@ def link_brokers(a, b, protocol):
     uplink = f"connection up\naddress 127.0.0.1:{a.port}\nbridge_protocol_version {protocol}\ntopic farm/# out 1"
     b.start_broker(f"allow_anonymous true\n{uplink}")
     a.subscribe()
+    b.watch_notices()
     a.start_bridge("--out", "farm/#")
     b.start_bridge("--in", "farm/#")
     a.publish("farm/valve", "-m", "toggle")
 
 
-def test_a_circle_of_one_way_uplinks_ends_with_a_notice_and_stops_no_bridge(sites):
+def test_a_circle_of_one_way_uplinks_looks_like_a_poll_so_it_brings_a_notice_and_stops_no_bridge(sites):
     a, b = sites
     link_brokers(a, b, "mqttv311")
-    until(lambda: "leaving out messages" in b.output("bridge"))
-    time.sleep(QUIET)
-    assert FIRST_CUT <= len(a.received()) <= FIRST_CUT + 1  # the first lap may be too slow to count
+    until(lambda: len(a.received()) > 2 * NOTICE_LAPS)
+    assert until(b.notices) == [("repeating", "farm/valve")]
+    assert "bridge_protocol_version mqttv50" in b.output("bridge")
     assert [site.programs["bridge"].poll() for site in sites] == [None, None]
 
 
@@ -57,6 +58,52 @@ def test_a_message_reaches_a_server_and_each_of_three_brokers_with_an_uplink_onc
         for site in sites:
             assert sorted(site.received()) == ["local 1", "sensors/level 5", "sensors/rain 2"]
             assert site.programs["bridge"].poll() is None
+
+
+@pytest.mark.parametrize("hiding", ["", "notifications false", "acl"])
+def test_a_message_stops_circling_even_if_the_brokers_hide_their_uplinks(node, tmp_path, hiding):
+    node.start()
+    (tmp_path / "acl").write_text("topic readwrite #\ntopic readwrite $roamcast/#\n")
+    with contextlib.ExitStack() as stack:
+        server, a, b = (stack.enter_context(contextlib.closing(Site(tmp_path, node.socket))) for _ in range(3))
+        server.start_broker()
+        for site in (a, b):
+            uplink = f"connection up{site.port}\naddress 127.0.0.1:{server.port}\ntopic farm/# both 1"
+            settings = f"acl_file {tmp_path}/acl\n{uplink}" if hiding == "acl" else f"{uplink}\n{hiding}"
+            site.start_broker(f"allow_anonymous true\n{settings}")
+            site.start_bridge("farm/#")
+        b.subscribe()
+        b.watch_notices()
+        a.publish("farm/valve", "-m", "toggle")
+        until(lambda: "leaving out messages" in a.output("bridge") and ("loop", "farm/valve") in b.notices())
+        time.sleep(QUIET)
+        copies = len(b.received())
+        time.sleep(COPY_TIME)
+        a.publish("farm/valve", "-m", "next")
+        until(lambda: "farm/valve next" in b.received())
+        time.sleep(QUIET)
+        assert b.received() == ["farm/valve toggle"] * copies + ["farm/valve next"]
+        assert copies <= (8 * TRIAL_LAPS if hiding else 1)
+
+
+def test_equal_pulses_all_cross_between_brokers_with_uplinks_for_other_topics(node, tmp_path):
+    node.start()
+    with contextlib.ExitStack() as stack:
+        server, a, b = (stack.enter_context(contextlib.closing(Site(tmp_path, node.socket))) for _ in range(3))
+        server.start_broker()
+        for site in (a, b):
+            uplink = f"connection up{site.port}\naddress 127.0.0.1:{server.port}\ntopic weather/# in"
+            site.start_broker(f"allow_anonymous true\n{uplink}")
+            site.start_bridge("meter/#")
+        b.subscribe()
+        b.watch_notices()
+        for _ in range(70):
+            a.send("meter/pulse", [1])
+            time.sleep(0.1)
+        a.send("meter/end", [0])
+        until(lambda: "meter/end 0" in b.received())
+        assert b.received() == ["meter/pulse 1"] * 70 + ["meter/end 0"]
+        assert set(b.notices()) <= {("repeating", "meter/pulse")}
 
 
 def test_a_client_that_asks_again_after_each_reply_is_no_loop(sites):

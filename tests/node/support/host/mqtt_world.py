@@ -1,6 +1,8 @@
 """Real bridges and nodes in trio's virtual time, with a model of an MQTT broker. test_mosquitto.py uses real ones."""
 
 import contextlib
+import contextvars
+import copy
 import json
 import math
 from functools import partial
@@ -10,170 +12,34 @@ from unittest.mock import patch
 
 import trio
 
-from roamcast.extensions.deployment.mqtt import bridge, outbox, statistics
+from roamcast.extensions.deployment.mqtt import bridge, outbox
 from roamcast.extensions.deployment.mqtt.connection import BrokerAddress, matches
+from roamcast.extensions.deployment.mqtt.gateways import standby
 from roamcast.extensions.deployment.mqtt.message import Message
 from roamcast.extensions.deployment.mqtt.presence import STATES
 from roamcast.node.client.checkpoint import Checkpoint
-from roamcast.node.client.errors import ClientError, NotStoredError
+from roamcast.node.client.errors import CheckpointError, ClientError, NotStoredError
 from roamcast.node.client.inbox import Inbox
 from roamcast.node.client.received import Received
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
 from roamcast.node.filters.nested import flatten, unflatten
+from roamcast.node.host.control.protocol import BEFORE_BOOT
 from roamcast.node.storage.memory import COMMIT_TIME
 from roamcast.node.wire.events import id_text
 from roamcast.node.wire.options import EventOptions, is_best_effort, options_of
+from tests.node.support.host.mqtt_model import LATENCY, ModelBroker, ModelConnection, Uplink, Wires
 from tests.node.support.radio_world import RadioWorld
 
-LATENCY = 0.005  # s per packet between a bridge and its broker
+__all__ = ["LATENCY", "ModelConnection", "NodeClient", "mesh"]
+
 STEP = 0.5  # s by which the nodes advance at a time
 _numbers = count()
+_site = contextvars.ContextVar("site")  # of the running bridge
 
 
 def uptime():
     """Return the hosts' uptime (s), which is far from trio's clock, as on a real host."""
     return 70_000 + trio.current_time()
-
-
-class ModelBroker:
-    """Retained messages, and the session of one bridge. `seen` has the messages that a subscriber would get."""
-
-    def __init__(self):
-        self.up = True
-        self.stored = {}
-        self.patterns = None  # of the session
-        self.queue = {}  # unacknowledged messages
-        self.saved = {}, None, {}
-        self.connections = []
-        self.seen = []
-        self.relays = []  # functions that get each message, and its QoS
-        self.status = {statistics.VERSION: b"mosquitto", statistics.STORED: b"0"}  # the topics under $SYS
-        self.max_answer = None  # retained messages per pattern
-
-    def publish(self, message, qos=1, is_from_session=False):
-        for relay in self.relays if "roamcast/" not in message.topic else ():
-            relay(message, qos)
-        if "roamcast/" not in message.topic or message.topic.endswith("/gap"):
-            self.seen.append(message)
-        if message.retain and message.payload:
-            self.stored[message.topic] = message
-        elif message.retain:
-            self.stored.pop(message.topic, None)
-        for connection in self.connections:
-            connection.notify(message)
-        if matches(self.patterns or (), message.topic) and not is_from_session:
-            number = next(_numbers) if qos else None
-            if qos:
-                self.queue[number] = message
-            for connection in self.connections:
-                connection.deliver(number, message)
-
-    def report(self, **numbers):
-        """Publish Mosquitto's statistics, such as STORED=5."""
-        for name, number in {"UPTIME": 1, **numbers}.items():
-            topic = getattr(statistics, name)
-            self.status[topic] = b"%d" % number
-            for connection in self.connections:
-                connection.notify(Message(topic, self.status[topic], retain=False))
-
-    def save(self):
-        self.saved = dict(self.stored), self.patterns, dict(self.queue)
-
-    def crash(self):
-        """Stop, and return to the latest save."""
-        self.up = False
-        while self.connections:
-            self.connections.pop().scope.cancel()
-        self.stored, self.patterns, self.queue = self.saved
-        self.save()
-
-
-class ModelConnection:
-    """A `Connection` to a `ModelBroker`. Packets keep their order, and are lost with the connection."""
-
-    def __init__(self, broker, session):
-        self.broker = broker
-        self.session = session
-        self.in_flight = {}
-        self._watchers = []
-        self.scope = trio.CancelScope()
-        self._sender, self._packets = trio.open_memory_channel(math.inf)
-
-    def _send(self, action):
-        self._sender.send_nowait((trio.current_time() + LATENCY, action))
-
-    async def run(self, task_status):
-        broker = self.broker
-        if not broker.up:
-            raise OSError(111, "refused")
-        broker.connections.append(self)
-        self.session_present = broker.patterns is not None
-        if self.session:
-            broker.patterns = self.session.patterns
-        for number, message in broker.queue.items():
-            self.deliver(number, message)
-        task_status.started()
-        try:
-            with self.scope:
-                async for due, action in self._packets:
-                    if due > trio.current_time():
-                        await trio.sleep_until(due)
-                    if self in broker.connections:
-                        action()
-            raise ConnectionError("closed")
-        finally:
-            if self in broker.connections:
-                broker.connections.remove(self)
-                if self.session:
-                    broker.publish(self.session.will)
-
-    def deliver(self, number, message):
-        if self.session:
-            acknowledge = None if number is None else partial(self._send, lambda: self.broker.queue.pop(number, None))
-            self._send(partial(self.session.on_message, message, acknowledge))
-
-    def publish(self, message, qos=1):
-        self._send(partial(self.broker.publish, message, qos, self.session is not None))
-        if qos:
-            self.in_flight[number := next(_numbers)] = message
-            self._send(partial(self._send, partial(self.in_flight.pop, number)))
-
-    async def flush(self):
-        while self.in_flight and self in self.broker.connections:
-            await trio.sleep(LATENCY)
-
-    async def barrier(self):
-        self._send(partial(self._send, (replied := trio.Event()).set))
-        await replied.wait()
-
-    async def listen(self, seconds, claim=None):
-        await self.barrier()
-        return []
-
-    def watch(self, patterns, on_message):
-        self._watchers.append((patterns, on_message))
-        for topic, payload in {statistics.UPTIME: b"1", **self.broker.status}.items():
-            if matches(patterns, topic):
-                on_message(Message(topic, payload, retain=True))
-
-    def notify(self, message):
-        for patterns, on_message in self._watchers:
-            if matches(patterns, message.topic):
-                on_message(message)
-
-    def subscribe(self, pattern):
-        """Only the probe has such a pattern, and this broker drops nothing that the probe could reveal."""
-
-    async def unsubscribe(self, patterns):
-        await self.barrier()  # the session's patterns have already replaced the broker's
-
-    async def read(self, patterns):
-        answer = {}
-        for pattern in patterns:
-            matching = [item for item in self.broker.stored.items() if matches([pattern], item[0])]
-            answer.update(matching[: None if pattern.startswith("$") else self.broker.max_answer])
-        await self.barrier()
-        return answer
 
 
 class NodeClient:
@@ -189,6 +55,7 @@ class NodeClient:
         self._filters = []
         self._inbox = Inbox(catch_up, on_gap)
         self._arrival = trio.lowlevel.ParkingLot()
+        site.sleepers.append(self._arrival)
         self.confirm = self._inbox.confirm
         self._session = SimpleNamespace(inbox=self._inbox)
 
@@ -217,6 +84,7 @@ class NodeClient:
             self._subscribe(*request)
 
     def close(self):
+        self._site.sleepers.remove(self._arrival)
         if self.connected:
             self._broker.detach(self._name)
 
@@ -266,7 +134,13 @@ class NodeClient:
 
     async def status(self):
         await self.connect()
-        return {"uptime": trio.current_time() - self._site.booted_at, "congested": self.congested}
+        return {
+            "uptime": trio.current_time() - self._site.booted_at,
+            "congested": self.congested,
+            "neighbors": sorted(self._broker.neighbors.two_way),
+            "parent": None,
+            "log": {"error": self._broker.database.error},
+        }
 
     async def publish(self, attributes, payload=b"", synced=False, **options):
         await self.connect()
@@ -295,17 +169,57 @@ class NodeClient:
                     self._broker.grant(self._name, credit)
                 if event := self._inbox.take(confirm):
                     return event
-                with trio.move_on_after(STEP):
-                    await self._arrival.park()
+                await self._arrival.park()
 
 
 class ModelCheckpoint(Checkpoint):
-    """A `CheckpointFile` whose subscriptions are `seconds` old."""
+    """A `CheckpointFile` whose subscriptions are `seconds` old, or with None as old as the site's clocks say."""
 
     seconds = math.inf
 
+    def __init__(self, site):
+        super().__init__()
+        self._site = site
+        self._dates = {}
+        self._synced = {}, {}
+
     def age(self):
-        return self.seconds
+        return max(map(self._age_of, self.subscriptions), default=0) if self.seconds is None else self.seconds
+
+    def _age_of(self, text):
+        start = self.subscriptions[text]
+        if start > BEFORE_BOOT:
+            return self._site.uptime() - start
+        return max(self._site.wall_clock() - self._dates[text], trio.current_time() - self._site.booted_at)
+
+    def _write(self, is_changed):
+        if is_changed and getattr(self._site.disk, "is_full", False):
+            raise CheckpointError("database or disk is full")
+        return is_changed
+
+    def _sync(self):
+        self._synced = dict(self.cursors), dict(self.notes)
+
+    def subscribed(self, text, start):
+        if self._write(self.subscriptions.get(text) != start):
+            self._dates[text] = self._site.wall_clock() - self._site.uptime() + start
+            self._sync()
+        super().subscribed(text, start)
+
+    def confirm(self, publisher, cursor):
+        self._write(self.cursors.get(publisher) != cursor)
+        super().confirm(publisher, cursor)
+
+    def note(self, name, text, is_synced=False):
+        is_changed = self._write(self.notes.get(name) != text)
+        super().note(name, text)
+        if is_changed and is_synced:
+            self._sync()
+
+    def reboot(self):
+        """Lose the writes that are not synced, and the starts."""
+        self.cursors, self.notes = copy.deepcopy(self._synced)
+        self.subscriptions = dict.fromkeys(self.subscriptions, BEFORE_BOOT)
 
 
 class Site:
@@ -318,24 +232,34 @@ class Site:
         self.skew = 0
         self.booted_at = 0
         self.is_congested = False
-        self.checkpoint = ModelCheckpoint()
+        self.checkpoint = ModelCheckpoint(self)
+        self.disk = radio.disks[number]
+        self.uplink = Uplink()
+        self.sleepers = []  # the parking lots of the node's clients
         self.log = []
         self.bridge = None  # its cancel scope
         self._nursery = nursery
 
-    def start_bridge(self, outbound=("#",), inbound=("#",), prefix=""):
+    def start_bridge(self, outbound=("#",), inbound=("#",), prefix="", server=None):
+        """Bridge the site's own broker, or be a gateway to a server's."""
+
         async def serve(scope):
-            address = BrokerAddress("broker", self.number)
+            _site.set(self)
+            address = BrokerAddress("broker", self.number) if server is None else BrokerAddress("server", 1883)
+            self.bridged = server or self.broker
             with scope:
                 await bridge.Bridge(
-                    self, self.checkpoint, address, outbound, inbound, self.log.append, self._wall_clock, prefix
+                    self, self.checkpoint, address, outbound, inbound, self.log.append, self.wall_clock, prefix
                 ).serve()
 
         if self.bridge is None:
             self.bridge = trio.CancelScope()
             self._nursery.start_soon(serve, self.bridge)
 
-    def _wall_clock(self):
+    def uptime(self):
+        return trio.current_time() + self.radio.shift * self.number - getattr(self.disk, "booted_at", 0)
+
+    def wall_clock(self):
         return 1.8e9 + self.skew + trio.current_time()
 
     def stop_bridge(self):
@@ -351,6 +275,8 @@ class Site:
     def stop_node(self):
         if self.number in self.radio.brokers:
             self.radio.crash(self.number)
+            for sleepers in self.sleepers:
+                sleepers.unpark_all()
 
     def start(self):
         self.broker.up = True
@@ -393,8 +319,8 @@ class Site:
 
 
 @contextlib.asynccontextmanager
-async def mesh(hosts=2, bridged=True, **config):
-    """Yield the sites of a network that has been up for 5 s."""
+async def mesh(hosts=2, bridged=True, settle=5, **config):
+    """Yield the sites of a network that has been up for `settle` s."""
     radio = RadioWorld(hosts, **config)
     for pair in combinations(range(hosts), 2):
         radio.link(*pair)
@@ -404,22 +330,26 @@ async def mesh(hosts=2, bridged=True, **config):
             await trio.sleep(STEP)
             radio.run_until(trio.current_time())
 
-    def connect(address, warn, on_drop, session=None):
-        return ModelConnection(sites[address.port].broker, session)
+    def connect(address, warn, on_drop, session=None, client_id=""):
+        site = _site.get()
+        return ModelConnection(site.bridged, wires, site.uplink, session, client_id, is_local=address.host == "broker")
 
+    wires = Wires()
     with (
         patch("roamcast.node.client.inbox.monotonic", trio.current_time),
         patch.object(outbox, "uptime", uptime),
         patch.object(bridge, "uptime", uptime),
+        patch.object(standby, "uptime", lambda: _site.get().uptime()),
         patch.multiple(
             bridge, Connection=connect, AsyncClient=NodeClient, CheckpointFile=lambda checkpoint: checkpoint
         ),
     ):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(run_nodes)
+            nursery.start_soon(wires.run)
             sites = [Site(number, radio, nursery) for number in range(hosts)]
             for site in sites if bridged else ():
                 site.start_bridge()
-            await trio.sleep(5)
+            await trio.sleep(settle)
             yield sites
             nursery.cancel_scope.cancel()

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from roamcast.extensions.deployment.mqtt.gateways import PREEMPTION_TIME, SILENCE
+from roamcast.extensions.deployment.mqtt.gateways.election import SILENCE, SPLIT_TIME
 from roamcast.extensions.deployment.mqtt.outbox import MAX_BATCH
 from tests.node.support.host.mosquitto_site import QUIET, WAIT, network, until
 from tests.support.real_time import safety
@@ -89,7 +89,7 @@ def test_a_gateway_without_its_node_is_replaced_and_stands_by(farm):
     with safety():
         assert sorted(server.received()) == sorted(host.received()) == expected
     assert "standing by" in first.output("bridge")
-    time.sleep(PREEMPTION_TIME + 3 * SILENCE)
+    time.sleep(SPLIT_TIME + 3 * SILENCE)
     assert sum(gateway.output("bridge").count("bridging") for gateway in (first, *others)) == 2
 
 
