@@ -69,7 +69,8 @@ def test_ruff_holds_exactly_the_files_of_devices_and_of_mininet_to_their_pythons
 @pytest.mark.extended
 def test_no_other_file_imports_from_the_future(older_targets):
     sources = [path for path in tracked_files() if path.suffix == ".py" and not relative(path).startswith("tests/")]
-    assert {relative(path) for path in sources if "from __future__" in path.read_text()} <= older_targets.keys()
+    with_future = {relative(path) for path in sources if "from __future__" in path.read_text()}
+    assert with_future - older_targets.keys() == {"analysis/api.py", "src/roamcast/api.py"}  # for `inspect.signature`
 
 
 @pytest.mark.needs(DEBIAN_PYTHON)

@@ -1,5 +1,8 @@
 """Run scenarios and studies from Python. `roamcast.analysis.api` has the results."""
 
+# The slow libraries are imported only for type checkers, so `inspect.signature` could not evaluate their names.
+from __future__ import annotations
+
 import copy
 import os
 import sys
