@@ -1,5 +1,6 @@
 """Workbooks, JSON, and the limits of each container. tests/topologies/test_users_tables.py has each kind in each."""
 
+import contextlib
 import json
 import zipfile
 
@@ -99,3 +100,16 @@ def test_notes_in_a_folder_do_not_hide_the_hosts_files(tmp_path):
     (tmp_path / "notes.json").write_text('[{"weather": "dry"}]')
     write_workbook(tmp_path / "notes.xlsx", [["weather"], ["dry"]])
     assert mobility.read(tmp_path).names == ["ann"]
+
+
+def test_a_merged_cell_ends_with_its_last_row_wherever_the_table_begins(tmp_path):
+    rows = [["time", "node", "x", "y"], [0, "ann", 1, 2], [5, None, 2, 2], [1, "ben", 1, 2], [6, "ben", 1, 2]]
+    write_workbook(tmp_path / "x", [[], [], [], *([None, None, *row] for row in rows)], merged=("D5:D6",))
+    assert times_by_host(mobility.read(tmp_path / "x")) == {"ann": [0, 5], "ben": [1, 6]}
+
+
+@pytest.mark.parametrize(("corner", "is_refused"), [("AA370370", False), ("AA370371", True), ("BA188680", True)])
+def test_the_limit_of_cells_counts_the_columns_by_their_letters(tmp_path, corner, is_refused):
+    write_workbook(tmp_path / "x.xlsx", ROWS, corner=corner)
+    with pytest.raises(TraceError, match="10,000,000 cells") if is_refused else contextlib.nullcontext():
+        assert mobility.read(tmp_path / "x.xlsx").names == ["7"]
