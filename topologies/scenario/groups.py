@@ -99,8 +99,8 @@ def inherit_area(groups: object, mobility: object) -> None:
     if isinstance(mobility, dict) and "area" in mobility:
         for group in subtables(groups).values():
             if model := MODELS.get(kind_of(group.get("mobility")) or ""):
-                area = mobility["area"] if model.may_fly else _footprint(mobility["area"])
-                group["mobility"].setdefault("area", area)
+                inherited = mobility["area"] if model.may_fly else _footprint(mobility["area"])
+                group["mobility"].setdefault("area", inherited)
 
 
 def _footprint(area: object) -> object:

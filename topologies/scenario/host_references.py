@@ -24,6 +24,7 @@ from roamcast.topologies.scenario.keys import Tables
 
 type Location = tuple[Any, ...]
 type Lookup = Callable[[Any], object]  # raises HostError
+type Reader = Callable[[Any, Location], Any]  # returns a key's value with ids
 DEFAULT_SEEDS = 3  # hosts
 
 
@@ -56,13 +57,12 @@ def naming_of(hosts: Tables) -> Naming:
     )
 
 
-def _references(
-    tables: Tables, resolver: _Resolver
-) -> Iterator[tuple[Location, Tables, dict[str, Callable[[Any, Location], Any]]]]:
+def _references(tables: Tables, resolver: _Resolver) -> Iterator[tuple[Location, Tables, dict[str, Reader]]]:
     """Yield each table that refers to hosts, with its location and the method that reads each of its keys."""
     sections = subtables(tables)
     workload = sections.get("workload", {})
-    one, many = resolver.host, resolver.hosts
+    one: Reader = resolver.host
+    many: Reader = resolver.hosts
     yield ("workload",), workload, {"roam": many, "hosts": many}
     yield ("node",), sections.get("node", {}), {"root": one}
     yield ("churn",), sections.get("churn", {}), {"hosts": many}
