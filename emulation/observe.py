@@ -5,6 +5,7 @@ from typing import Any
 
 from roamcast.emulation.runner import check
 from roamcast.emulation.scheduler import Clock
+from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.sim.garbage_collection import manual_gc
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.plugin_errors import locate_plugin_errors
@@ -22,6 +23,8 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
     `involvement` tracks the brokers affected by each tree change. Raises WorkloadError, TraceError or TooDense.
     """
     check(scenario)
+    if scenario.imported is not None:
+        raise WorldError("imported: such a scenario simulates nothing, and needs a run directory; leave out --measure")
     clock = Clock()
     make = Broker if involvement is None else involvement.broker
     with manual_gc():

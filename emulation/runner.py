@@ -53,6 +53,8 @@ def check(scenario: Scenario) -> None:
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
     """Return the warnings about a valid scenario, except those in run.ignore_warnings. Raises mobility.TraceError."""
+    if scenario.imported is not None:  # The other checks predict what our nodes would do.
+        return lint.select(list(scenario.input_warnings()), scenario.run.ignore_warnings or ())
     candidates = [
         *lint.check(scenario),
         *overview.warnings(scenario),

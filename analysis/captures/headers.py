@@ -117,6 +117,7 @@ class Headers:
     destination: str | None = None
     ip_protocol: int | None = None  # IANA's number
     ports: Ports | None = None
+    identification: bytes = b""  # of an IPv4 packet, or of an IPv6 fragment
     fragment_key: tuple[bytes, int, bytes] | None = None  # the addresses, protocol and identification of any fragment
     payload: bytes | None = None  # of UDP, as far as it was captured
     payload_bytes: int | None = None  # its original size
@@ -471,6 +472,7 @@ def _network(headers: Headers, kind: int, length: int, data: bytes) -> None:
     if headers.trailer is not None:
         headers.trailer += length - total_length
     headers.ip_protocol = protocol
+    headers.identification = identification
     if not offset:
         headers.ports = read_ports(protocol, data[header_size:total_length])
     if offset or more:

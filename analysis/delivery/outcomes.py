@@ -42,6 +42,10 @@ _COMPUTED_AT_ONCE = (
     *("disruption", "part", "held_up", "speed", "meters", "since_change", "since_subscriber_start"),
     *("since_publisher_start", "hosts_down", "in_window"),
 )
+_UNMEASURED_COLUMNS = {  # by what an imported run lacks
+    "uptime": ("since_subscriber_start", "since_publisher_start", "hosts_down"),
+    "payloads": ("payload",),
+}
 _ROW_FIELDS = [column for column in OUTCOMES if column.name not in _COMPUTED_AT_ONCE]
 
 
@@ -302,7 +306,8 @@ def _to_table(state: NetworkState, rows: list[tuple[object, ...]]) -> pa.Table:
     }
     for name, values in circumstances.items():
         columns[name] = pa.array(values, from_pandas=True)  # NaN becomes null
-    for name in ("disruption", "part", "held_up"):  # see disruptions/account.py
+    unmeasured = [name for lack in state.config.unmeasured for name in _UNMEASURED_COLUMNS.get(lack, ())]
+    for name in ("disruption", "part", "held_up", *unmeasured):  # disruptions/account.py adds the first three
         columns[name] = pa.nulls(len(rows), OUTCOMES.field(name).type)
     columns["in_window"] = pa.repeat(True, len(rows))
     return pa.table(columns, schema=OUTCOMES)

@@ -44,7 +44,7 @@ def run_episodes(
     links = service.service_links(contacts, tree_links, attachments, without_tree, clients)
     parents = RecordTimes(records["tree_state"].dropna(subset="parent"), "node", "parent")
     links = [_with_child(link, parents) for link in links]
-    departures = uptime.departures(running, records["node_stopped"], run.ended)
+    departures = uptime.departures(running, records, run.ended)
     startup_until = running["up"].min() + STARTUP_SPREAD
     replayed = find_episodes(links, contacts, running, departures, clients, startup_until, run.ended)
 

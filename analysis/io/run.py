@@ -6,7 +6,7 @@ The scenario of a run is validated and has every default written out, so it is r
 import json
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any, NamedTuple
@@ -34,6 +34,7 @@ class MeasurementConfig(NamedTuple):
     retransmits: bool
     clocks: Mapping[int, float] = {}  # see Run.clocks
     ended: float = math.inf
+    unmeasured: Collection[str] = ()  # see Run.unmeasured
 
     def due(self, since: float) -> float:
         """Return the time by which an event has to arrive: one deadline after `since`, or at the end of the run."""
@@ -113,7 +114,18 @@ class Run:
             self.retransmits,
             self.clocks,
             self.duration,
+            self.unmeasured,
         )
+
+    @property
+    def is_imported(self) -> bool:
+        """Whether the records were made from the logs or captures of another system."""
+        return "imported" in self.manifest
+
+    @property
+    def unmeasured(self) -> frozenset[str]:
+        """What the files of an imported run do not tell, such as "uptime" (metrics/imported.py)."""
+        return frozenset(self.manifest.get("imported", {}).get("unmeasured", ()))
 
     @property
     def clocks(self) -> dict[int, float]:
@@ -136,8 +148,10 @@ class Run:
 
     @property
     def links_unknown(self) -> str | None:
-        """The reason why the radio links of a user's Mininet-WiFi network are unknown, or None."""
-        if "mininet" not in self.scenario:
+        """The reason why the radio links of a user's Mininet-WiFi network or of an import are unknown, or None."""
+        if "links" in self.unmeasured:
+            return "the import had no contacts, and no movement with a range"
+        if "mininet" not in self.scenario or self.is_imported:
             return None
         if not (links := self.manifest.get("fidelity", {}).get("links")):
             return "the run ended before they were checked"

@@ -243,7 +243,7 @@ TABLES = {
                 "string",
                 "",
                 "why it went down: a `crash`, an orderly `stop`, an empty `battery`, or it was `absent` from the "
-                "movement; null if it ran until the end",
+                "movement; `unknown` if an imported table does not say; null if it ran until the end",
             ),
         ),
     ),
@@ -336,7 +336,7 @@ TABLES = {
                 "string",
                 "",
                 "`radio` contact ended, an end `closed` a link or a route that had contact, a planned `exchange`, "
-                "a host's `crash` or orderly `stop`, `broker_down` for its client, or `start`",
+                "a host's `crash` or orderly `stop` (`unknown` in an import), `broker_down` for its client, or `start`",
             ),
             Column(
                 "outcome",

@@ -16,6 +16,7 @@ from roamcast.analysis.disruptions.sums import costs, interruption_facts
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.run import MeasurementConfig
 from roamcast.analysis.metrics import aggregate, disruptions, energy, overhead, recovery, returns
+from roamcast.analysis.metrics.imported import only_measured
 from roamcast.analysis.network import modes, parts, roaming, tree, uptime
 from roamcast.analysis.network.timeline import within
 
@@ -71,7 +72,8 @@ def run_metrics(result: RunResult) -> dict[str, float]:
     groups = collect_facts(_measurements(result))
     groups += [group for function in ANALYSIS_FACTS for group in function(result)]
     metrics = dict.fromkeys(registry.BY_KEY, math.nan) | registry.compute_metrics(*groups)
-    return without_unmeasured(metrics, result.run.measurement, has_nodes=not result.run.middleware)
+    metrics = without_unmeasured(metrics, result.run.measurement, has_nodes=not result.run.middleware)
+    return only_measured(metrics, result.run.unmeasured) if result.run.is_imported else metrics
 
 
 def _measurements(result: RunResult) -> Measurements:

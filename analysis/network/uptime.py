@@ -99,25 +99,28 @@ def known_uptime(uptime: pd.DataFrame, unknown: Mapping[int, float]) -> pd.DataF
     return uptime[~is_unknown(uptime["node"], uptime["up"], unknown)]
 
 
-def departures(uptime: pd.DataFrame, stops: pd.DataFrame, end: float) -> dict[tuple[int, float], str]:
+def departures(uptime: pd.DataFrame, tables: Tables, end: float) -> dict[tuple[int, float], str]:
     """Return the cause of each departure before the run's `end`, by its host and time (s).
 
-    The cause is "stop" if the incarnation has one of the `node_stopped` records `stops`, and otherwise "crash".
+    The cause is "stop" if the incarnation has a `node_stopped` record, and otherwise "crash". It is "unknown" if an
+    imported table does not say.
     """
+    downs = iter_rows(tables["host_down"], "host", "t", "cause")
+    unexplained = {(host, t) for host, t, cause in downs if cause == "unknown"}
     stop_times = defaultdict(list)
-    for node, t in iter_rows(stops, "node", "t"):
+    for node, t in iter_rows(tables["node_stopped"], "node", "t"):
         stop_times[node].append(t)
     causes = {}
     for node, up, down in iter_rows(uptime, "node", "up", "down"):
         if down < end:
             is_orderly = any(up < t <= down for t in stop_times[node])
             causes[node, down] = "stop" if is_orderly else "crash"
-    return causes
+    return causes | dict.fromkeys(unexplained & causes.keys(), "unknown")
 
 
 def with_causes(uptime: pd.DataFrame, tables: Tables, end: float) -> pd.DataFrame:
     """Return the incarnations with the `cause` of their end, which is None if they ran until the run's `end` (s)."""
-    causes = departures(uptime, tables["node_stopped"], end)
+    causes = departures(uptime, tables, end)
     for kind, cause in (("host_absent", "absent"), ("host_left", "absent"), ("battery_empty", "battery")):
         for host, t in iter_rows(tables[kind], "host", "t"):
             own = uptime[(uptime["node"] == host) & (uptime["up"] < t) & (uptime["down"] < end)]

@@ -91,12 +91,12 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
         records = records | {kind: records[kind].head(0) for kind in ("radio_up", "radio_down")}
     truncated = uptime.truncated_incarnations(run, ingest)
     spans = build_intervals(records, end, truncated)
-    if run.world != "field":
+    if run.world != "field" and not run.is_imported:
         spans = with_early_requests(spans, records, run.scenario.get("workload", {}))
     unknown = uptime.unknown_since(run, ingest, truncated)
     lives = uptime.with_causes(uptime.known_uptime(spans.uptime, unknown), records, run.ended)
     tables.write("hosts", host_table(run))
-    tables.write("uptime", mark_intervals(lives, run.window))
+    tables.write("uptime", mark_intervals(lives.head(0) if "uptime" in run.unmeasured else lives, run.window))
     for name in ("radio_links", "contacts", "tree_links"):
         tables.write(name, mark_intervals(getattr(spans, name), run.window))
 

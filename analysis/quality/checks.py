@@ -48,7 +48,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
         *_check_outsiders(result),
         *_check_versions(result),
         *_check_counts(
-            int(result.numbers["expected_all"]),
+            result.numbers["expected_all"],
             _count(result, "impossible") if run.radio_known and not run.links_observed else 0,
             result.totals["published_twice"],
         ),
@@ -163,7 +163,7 @@ def _count(result: RunResult, column: str, pair_class: str = "counted") -> int:
     return int(classes.loc[classes["class"] == pair_class, column].sum())
 
 
-def _check_counts(expected: int, beyond_bound: int, republished: int) -> Iterator[Diagnostic]:
+def _check_counts(expected: float, beyond_bound: int, republished: int) -> Iterator[Diagnostic]:
     if republished:
         message = f"{republished:,} events were published more than once, as by two hosts with one id; the first counts"
         yield Diagnostic("duplicate-identity", "", message)

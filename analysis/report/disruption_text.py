@@ -9,6 +9,7 @@ _BREAKS = {
     "startup": "the network started up",
     "crash": "host {host} crashed",
     "stop": "host {host} stopped",
+    "unknown": "host {host} went down",
     "broker_down": "client {host} lost its broker {peer}, which went down",
     "client": "client {host} lost its broker {peer}",
     "partition": "hosts {host} and {peer} lost the last contact between their parts",

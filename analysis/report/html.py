@@ -23,7 +23,7 @@ from roamcast.analysis.report.link_loss import link_loss
 from roamcast.analysis.report.map import playback_data
 from roamcast.analysis.report.page import format_cell, render_page
 from roamcast.analysis.report.sequence_diagrams import message_meaning
-from roamcast.analysis.report.text import OBSERVED_BOUND, SAFETY_HOLDS, Summary, format_bounds, format_duration
+from roamcast.analysis.report.text import OBSERVED_BOUND, Summary, format_bounds, format_duration
 from roamcast.analysis.tracing.sample import costliest_disruptions
 from roamcast.node.schema import record_values
 
@@ -56,7 +56,7 @@ def render(result: RunResult) -> str:
         sent = sent.replace({"family": {"subscriptions": "routing and subscriptions"}})
     families = sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
     channel, channel_width = channel_series(result.tables, run.ended)
-    churn = find_churn(result)
+    churn = None if "subscribers" in run.unmeasured else find_churn(result)
     reasons = loss_reasons(result)
     drawn = _draw_charts(result, churn, channel, channel_width)
     if len(reasons):
@@ -116,7 +116,6 @@ def render(result: RunResult) -> str:
         energy=result.energy.nlargest(MAX_ROWS, "energy").to_dict("records") if len(result.energy) else [],
         codes=record_values,
         message_meaning=message_meaning,
-        safety_holds=SAFETY_HOLDS,
         headline=run_details.headline(run),
         provenance=run_details.provenance(run),
         sections=sections,
@@ -133,7 +132,7 @@ def _draw_charts(
     breakdown = result.breakdown
     drawn = {}
     everyone = churn.counts("bin") if churn else None
-    if len(churn.pairs if churn else breakdown.bins):
+    if len(churn.pairs if churn else breakdown.bins) and "subscribers" not in run.unmeasured:
         bins = breakdown.bins
         drawn["delivery"] = charts.delivery_over_time(bins, breakdown.bin_width, run.window, _bound_name(run), everyone)
     if churn and (hosts := sorted(row["node"] for row in churn.by_host()[:MAX_CHART_HOSTS])):
@@ -219,6 +218,8 @@ def _delivery_rows(
     result: RunResult, churn: Churn | None, group: str, key: str, names: Mapping[int, str]
 ) -> list[dict[str, Any]]:
     """Return the metrics for each `key` of the Breakdown frame `group`, and with churn its `Churn.counts`."""
+    if "subscribers" in result.run.unmeasured:
+        return []
     own = {}
     for row in getattr(result.breakdown, group).dropna(subset=key).to_dict("records"):
         own[row[key]] = compute_metrics(delivery_facts(row, result.run.radio_known))

@@ -41,6 +41,7 @@ def provenance(run: Run) -> dict[str, str]:
         "seed": str(run.seed),
         "movement": _movement(run),
         "trace": manifest.get("trace_summary") or manifest.get("trace_units"),
+        "imported": "; ".join(manifest.get("imported", {}).get("read", ())),
         "started": manifest.get("started"),
         "stopped": manifest.get("stopped"),
     }

@@ -31,7 +31,8 @@ def setup_labels(keys: Mapping[str, Any]) -> list[str]:
 
 def _protocol(keys: Mapping[str, Any]) -> Iterator[str]:
     if "middleware.system" in keys:
-        yield f"middleware {keys['middleware.system']}"
+        kind = "imported from" if keys.get("run.world") == "imported" else "middleware"
+        yield f"{kind} {keys['middleware.system']}"
     elif "node.strategy" in keys:
         yield ", ".join(_node_choices(keys))
 

@@ -48,7 +48,9 @@ CHURN_HEADLINE = (
 TEXT_WIDTH = 107  # characters of a line beside the headings
 MAX_BRIEF_FLOWS = 5  # The brief table leaves a longer list of flows to the full one.
 OBSERVED_BOUND = "observed bound"
+_WORLD_LABELS = {"sim": "simulated (sim)", "field": "in the field", "imported": "imported"}
 SAFETY_HOLDS = "Safety holds: no event was delivered twice, without being published, or without a subscription."
+SAFETY_UNCHECKED = "No violation of safety was found, but imported files do not show every kind."
 SAFETY_VIOLATED = "Safety is VIOLATED: the rows under Correctness count the wrong deliveries."
 type Row = tuple[str, str, str, str]  # section, label, value, explanation
 
@@ -124,7 +126,15 @@ class Summary(Mapping[str, float]):
     @property
     def correct(self) -> bool:
         """Whether every delivery of every run was safe."""
-        return all(n[key] == 0 for n in self.numbers for key in SAFETY)
+        return not any(n[key] > 0 for n in self.numbers for key in SAFETY)
+
+    @property
+    def verdict(self) -> str:
+        """The sentence on safety. The files of an imported run may not show every kind of violation."""
+        if not self.correct:
+            return SAFETY_VIOLATED
+        is_checked = not any(math.isnan(n[key]) for n in self.numbers for key in SAFETY)
+        return SAFETY_HOLDS if is_checked else SAFETY_UNCHECKED
 
     @property
     def has_churn(self) -> bool:
@@ -231,7 +241,7 @@ class Summary(Mapping[str, float]):
         if not brief:
             lines += _under_heading("Costliest", self.disruption.splitlines())
         lines += _under_heading("Routing", self.routing)
-        lines.append(f"{'Verdict':<12} {SAFETY_HOLDS if self.correct else SAFETY_VIOLATED}")
+        lines.append(f"{'Verdict':<12} {self.verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
             verdict = "is VIOLATED; the report has examples" if any(misordered) else "holds"
             lines.append(f"{'':<12} The order that node.order asks for {verdict}.")
@@ -307,7 +317,7 @@ def world_label(run: Run) -> str:
     if (run.manifest.get("fidelity") or {}).get("desk"):
         return "on real nodes (desk replay)"
     time = "virtual" if (run.manifest.get("fidelity") or {}).get("virtual_time") else "real"
-    return {"sim": "simulated (sim)", "field": "in the field"}.get(run.world, f"in {time} time ({run.world})")
+    return _WORLD_LABELS.get(run.world, f"in {time} time ({run.world})")
 
 
 def notes_cell(notes: Sequence[object]) -> str:

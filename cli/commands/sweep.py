@@ -125,12 +125,13 @@ def print_outcome(study: Study, results: SweepResults) -> int:
         )
         print(f"{outcome.seeds} seeds each: {study.stop.metric} {width} at the widest{reached}")
     _print_first("failed", [f"{row.setting}, seed {row.seed}: {row.failed}" for row in failed], "failed")
-    unsafe = [row for row in outcome.table.rows if not row.failed and any(row.numbers.get(key, 0) for key in SAFETY)]
+    finished = [row for row in outcome.table.rows if not row.failed]
+    unsafe = [row for row in finished if any(row.numbers.get(key, 0) > 0 for key in SAFETY)]
     violations = [
         f"{row.setting}, seed {row.seed}: {row.numbers[key]:g} {key}"
         for row in unsafe
         for key in SAFETY
-        if row.numbers[key]
+        if row.numbers[key] > 0
     ]
     _print_first("safety VIOLATED", violations, ", ".join(SAFETY))
     warnings = [

@@ -29,6 +29,7 @@ from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.real_devices import with_devices
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.world import Sim
+from roamcast.experiments.imported.world import ImportedWorld
 from roamcast.experiments.studies import inputs
 from roamcast.experiments.studies.engine import INPUT_ROOT, Params, Result
 from roamcast.node.schema.plugins import PluginCrash, PluginError
@@ -206,6 +207,8 @@ def _record(scenario: Scenario, path: Path, virtual_time: bool, input_root: str)
     has_repairs = scenario.node.tree != "none" or bool(scenario.workload.roam)
     if scenario.run.world == "sim" and has_repairs:  # their cost is read from the control messages
         world = Sim(captures_control=True)
+    if scenario.imported is not None:
+        world = ImportedWorld()
     if scenario.run.world != "sim":  # this import needs Linux
         from roamcast.emulation.guest.world import GuestWorld, choose
 

@@ -46,6 +46,7 @@ __all__ = [
     "__version__",
     "advise",
     "analyse",
+    "import_run",
     "load",
     "record",
     "run",
@@ -54,7 +55,7 @@ __all__ = [
 
 if TYPE_CHECKING:
     from roamcast.analysis import AnalysisError, Results, analyse, load
-    from roamcast.api import Scenario, advise, record, run, sweep
+    from roamcast.api import Scenario, advise, import_run, record, run, sweep
     from roamcast.node import __version__
     from roamcast.node.client import Client, ClientError, Gap, Lag, Received
     from roamcast.node.client.asynchronous import AsyncClient
@@ -64,7 +65,7 @@ if TYPE_CHECKING:
 else:
     _MODULES = {
         **dict.fromkeys(("AnalysisError", "Results", "analyse", "load"), "analysis"),
-        **dict.fromkeys(("Scenario", "advise", "record", "run", "sweep"), "api"),
+        **dict.fromkeys(("Scenario", "advise", "import_run", "record", "run", "sweep"), "api"),
         **dict.fromkeys(("Client", "ClientError", "Gap", "Lag", "Received"), "node.client"),
         "__version__": "node",
         "AsyncClient": "node.client.asynchronous",

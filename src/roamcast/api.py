@@ -6,6 +6,7 @@ from __future__ import annotations
 import copy
 import os
 import sys
+import tempfile
 import threading
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -188,6 +189,10 @@ def record(
         from roamcast.emulation.worlds.real_devices import with_devices
 
         world = with_devices(choose(resolved.run.world, virtual_time), resolved)
+    if resolved.imported is not None:
+        from roamcast.experiments.imported.world import ImportedWorld
+
+        world = ImportedWorld()
     return runner.run(resolved, None if out is None else Path(out).expanduser(), progress, notify, world)
 
 
@@ -281,6 +286,97 @@ def advise(
     draft = scenario.with_seeds(None if seeds is None else _seeds_text(seeds))
     sweeps.check(draft.build())
     return advice.advise(draft, partial(sweep, out=out or draft.default_folder, **options), metric)
+
+
+def import_run(
+    publications: FilePath | None = None,
+    receptions: FilePath | None = None,
+    *,
+    captures: FilePath | None = None,
+    subscriptions: FilePath | None = None,
+    subscribers: str | Iterable[str] | None = None,
+    uptime: FilePath | None = None,
+    movement: FilePath | None = None,
+    range: float | None = None,
+    contacts: FilePath | None = None,
+    scenario: Scenario | FilePath | None = None,
+    system: str | None = None,
+    seed: int | None = None,
+    clocks: Literal["shared", "separate"] | None = None,
+    filter: str | None = None,
+    addresses: Mapping[str, Iterable[str]] | None = None,
+    values: Mapping[str, Any] = {},
+    out: FilePath | None = None,
+    spark: SparkSession | None = None,
+    master: str | None = None,
+    remote: str | None = None,
+) -> Results:
+    """Make a run of [another system's tables or captures](../how-to/analyse/import.md), and analyse it.
+
+    What the files do not tell is null. See `analyse` for `spark`, `master` and `remote`.
+
+    Args:
+        publications: A table with `time`, `host` and `id`, and optionally `destination`, `bytes` and attributes.
+        receptions: A table with `time`, `host` and `id`, and optionally `source`.
+        captures: In place of both, a folder with a capture for each host.
+        subscriptions: A table with `host`, and optionally `topic` or `filter`, `start` and `end`.
+        subscribers: In its place, the hosts that wanted everything, or `"all"`.
+        uptime: A table of when hosts were up, as for `churn.trace`.
+        movement: A trace of positions.
+        range: The radio's range in m, which gives the movement a bound.
+        contacts: A contact trace, or a table of link quality.
+        scenario: One that the experiment has followed. It gives the hosts, the network and the measured window.
+        system: What ran, for reports and comparisons.
+        seed: The number of this repetition.
+        clocks: Whether all hosts read one clock. By default they do, unless times have dates or contradict each other.
+        filter: Only matching publications count, as with `"port = 5001"`.
+        addresses: The IP addresses of the hosts whose captures do not show them.
+        values: Further keys of a scenario, such as `{"run.deadline": 2}`.
+        out: The run directory to create. By default, a new folder in `runs/`.
+
+    Raises:
+        RoamcastError: A file is malformed or ambiguous, `out` cannot be used, or the analysis failed.
+    """
+    versions.require()
+    options = {
+        "publications": publications,
+        "receptions": receptions,
+        "captures": captures,
+        "subscriptions": subscriptions,
+        "subscribers": [subscribers] if isinstance(subscribers, str) else subscribers,
+        "uptime": uptime,
+        "movement": movement,
+        "range": range,
+        "contacts": contacts,
+        "system": system,
+        "seed": seed,
+        "clocks": clocks,
+        "filter": filter,
+        "addresses": addresses,
+    }
+    path = record_import(scenario, options, values, out)
+    return analysis.analyse(path, spark=spark, master=master, remote=remote)
+
+
+def record_import(
+    scenario: Scenario | FilePath | None,
+    options: Mapping[str, Any],
+    values: Mapping[str, Any] = {},
+    out: FilePath | None = None,
+    notify: Notify = lambda message: None,
+) -> Path:
+    """Write the run directory of `import_run`, whose other arguments are the `options`. `notify` gets what was read."""
+    from roamcast.experiments.imported import scenario as scenarios
+    from roamcast.experiments.imported.world import ImportedWorld
+
+    layers = []
+    if scenario is not None:
+        layers = scenario._layers if isinstance(scenario, Scenario) else _read_layers(_locate(scenario))
+    given = {scenarios.key_of(name): value for name, value in options.items() if value is not None}
+    with tempfile.TemporaryDirectory() as scratch:
+        resolved, traffic = scenarios.derive(layers, _plain({**given, **values}), Path(scratch))
+        path = None if out is None else Path(out).expanduser()
+        return runner.run(resolved, path, notify=notify, world=ImportedWorld(traffic))
 
 
 def start_spark(master: str | None, remote: str | None) -> None:

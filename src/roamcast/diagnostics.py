@@ -69,6 +69,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "earlier-format": "An earlier Roamcast stored the results, with fewer tables or other definitions of metrics.",
     "excluded-runs": "Runs are left out of a result, because they failed or have no partner in a comparison.",
     "healing-problem": "A corruption healed late or never, had no effect, or could not be evaluated.",
+    "import-problem": "Rows or packets of an imported experiment are left out, or contradict each other.",
     "incomplete-run": "The run failed, was killed, or ended early.",
     "interface-changed": "A node's network interface went down or disappeared.",
     "invalid-run": "A real-time run was disturbed by its machine.",
@@ -92,7 +93,7 @@ ANALYSIS_CODES: dict[str, str] = {
     "storage-failed": "A node could not write its event log, and refused publications meanwhile.",
     "slow-disk": "A node's disk was slow to sync, so a power cut may have lost records.",
     "truncated-records": "A record file ends early, as after a power cut.",
-    "unaligned-clocks": "The clocks of field nodes could not be aligned.",
+    "unaligned-clocks": "The clocks of field nodes or of imported hosts could not be aligned.",
     "withheld-latencies": "Latencies are left out where a clock's error has no bound.",
 }
 

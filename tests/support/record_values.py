@@ -57,7 +57,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
         "queue_overflow": {"message": message_families()},
         "traffic": {"sent.type": message_families(), "received.type": message_families(), "dropped.reason": DROPPED},
         "interface": {"state": _STATE},
-        "host_down": {"cause": "stop crash died"},
+        "host_down": {"cause": "stop crash died unknown"},
         "host_interface": {"state": _STATE},
         "radio_transmissions": {"message": message_families()},
         "radio_dropped": {"reason": "overflow host_down"},

@@ -21,6 +21,7 @@ from roamcast.topologies.scenario.errors import format_problem, one_line, show
 from roamcast.topologies.scenario.groups import add_hosts, name_trace_members, names_beside_trace, rows_of, subtables
 from roamcast.topologies.scenario.inputs import link_table
 from roamcast.topologies.scenario.inputs.error import options_hint
+from roamcast.topologies.scenario.schema.imported import FILE_KEYS
 from roamcast.topologies.scenario.schema.mobility import kind_of
 from roamcast.topologies.scenario.schema.radio import LinksOptions
 
@@ -40,6 +41,8 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
     for rate in ("base_rate", "data_rate"):
         if rate in rates:
             node.setdefault(rate, rates[rate])
+    if "imported" in tables:  # Its traffic is not the generator's, unless the scenario says so.
+        tables.setdefault("workload", {"kinds": 0})
     workload = _table(tables, "workload")
     strategy = config.keys()["strategy"].choices.get(str(node.get("strategy")))
     if strategy and "force_beacons" in strategy.keys:
@@ -61,6 +64,7 @@ def apply(path: Path, tables: Tables, read_trace: Callable[[Tables], mobility.Mo
         (radio.get("obstacles"), "file"),
         (tables.get("mininet"), "topology"),
         (tables.get("churn"), "trace"),
+        *((tables.get("imported"), key) for key in FILE_KEYS),
     ):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             # The file's reader reports an invalid path.

@@ -21,6 +21,7 @@ PATH_KEYS = (
     "radio.obstacles.file",
     "mininet.topology",
     "churn.trace",
+    *("imported.publications", "imported.receptions", "imported.subscriptions", "imported.captures"),
 )
 # The lists of tables below which a key holds for each table, so that a study can vary it.
 WORKLOAD_LISTS = ("workload.subscribe", "workload.publish", "workload.flows")

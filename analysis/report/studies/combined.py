@@ -103,6 +103,7 @@ def write_page(
         infos=[item for item in diagnostics if item.level == "info"],
         invalid=invalid,
         correct=not any(run["is_unsafe"] for run in runs),
+        is_imported=any(run["is_imported"] for run in runs),
         has_groups=len(groups) > 1,
         has_files=len({run["files"] for run in runs}) > 1,
     )
@@ -122,6 +123,7 @@ def _run_row(run: RunSummary, metrics: Sequence[Metric], folder: Path) -> dict[s
         "is_recorded": run.path is not None,
         "link": link,
         "cells": [format_cell(run.metrics.get(metric.key), metric.form) for metric in metrics],
+        "is_imported": run.value("run.world") == "imported",
         "is_unsafe": any(run.metrics.get(key, 0) > 0 for key in SAFETY),
         "invalid": run.invalid_because,
     }

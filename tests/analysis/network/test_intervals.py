@@ -65,7 +65,8 @@ def test_a_link_that_is_cut_and_restored_in_one_instant_is_two_contacts():
 def test_a_departure_is_orderly_if_its_own_incarnation_recorded_a_stop_before_the_end():
     uptime = pd.DataFrame([(0, 0.0, 10.0), (0, 10.0, 20.0), (0, 30.0, 100.0)], columns=["node", "up", "down"])
     stops = pd.DataFrame([(0, 10.0), (0, 100.0)], columns=["node", "t"])
-    assert departures(uptime, stops, 100.0) == {(0, 10.0): "stop", (0, 20.0): "crash"}
+    tables = {"node_stopped": stops, "host_down": pd.DataFrame(columns=["host", "t", "cause"])}
+    assert departures(uptime, tables, 100.0) == {(0, 10.0): "stop", (0, 20.0): "crash"}
 
 
 @pytest.mark.expensive

@@ -226,7 +226,8 @@ def _read_table(source: Source, naming: Naming, filters: str) -> tuple[Source, T
     columns = table.columns
     if "date" in columns and not takes_dates(columns["time"], columns["date"], source.options.time_format):
         columns["date attribute"] = columns.pop("date")
-    attributes = _read_attributes(table, filters)
+    attribute_columns = [column for role, column in columns.items() if role not in ("time", "date", "host")]
+    attributes = read_attributes(table, attribute_columns, filters)
     ids: dict[str, int] = {}
     for line, name in zip(table.lines, columns["host"].cells):
         if name not in ids:
@@ -249,9 +250,8 @@ def _read_times(table: Table, hosts: Sequence[int]) -> Times:
     return times
 
 
-def _read_attributes(table: Table, filters: str) -> dict[str, Sequence[Value | None]]:
-    """Return the values of each attribute in all rows, with None where a cell is empty."""
-    columns = [column for role, column in table.columns.items() if role not in ("time", "date", "host")]
+def read_attributes(table: Table, columns: Sequence[Column], filters: str) -> dict[str, Sequence[Value | None]]:
+    """Return each column's values by attribute, with None for an empty cell. Raises InputError or TraceError."""
     if not columns:
         raise InputError("no attribute column", f"expected a header such as {_EXAMPLE}")
     declared = [_parse_heading(column.heading) for column in columns]

@@ -20,6 +20,7 @@ from roamcast.topologies.scenario.validation import (
     faults,
     groups,
     hosts,
+    imported,
     mobility,
     node,
     stabilization,
@@ -190,5 +191,6 @@ _CHECKS = (  # each check with the tables that it reads
     (stabilization.check_corruptions, {"faults", "hosts", "node", "workload"}),
     (worlds.check_script_radio, {"faults", "mininet", "radio", "run"}),
     (worlds.check_middleware, {"middleware", "faults", "groups", "hosts", "run", "workload"}),
+    (imported.check, {"imported", "faults", "run"}),
     (worlds.check_mininet_table, {"mininet", "hosts", "netns", "run"}),
 )
