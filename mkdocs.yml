@@ -74,6 +74,7 @@ nav:
           - how-to/analyse/analysis.md
           - how-to/analyse/waits.md
           - how-to/analyse/captures.md
+          - how-to/analyse/import.md
           - how-to/analyse/clusters.md
   - Concepts:
       - Routing:

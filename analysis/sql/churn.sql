@@ -28,6 +28,7 @@ host_totals AS (
         count_if(window_start < down AND down < window_end) AS departures,
         sum(greatest(least(down, window_end) - greatest(up, window_start), 0)) AS seconds_up
     FROM incarnations JOIN measurement USING (run_id)
+    LEFT ANTI JOIN (SELECT run_id FROM runs WHERE world = 'imported' AND availability IS NULL) USING (run_id)
     GROUP BY ALL
 ),
 absences AS (

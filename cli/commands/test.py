@@ -56,6 +56,7 @@ EXTENDED_PROGRAMS = (
     "sudo",
     "systemctl",
     "nft",
+    "iperf",
     "iperf3",
     "openssl",
     "mmdebstrap",
