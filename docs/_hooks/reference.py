@@ -36,6 +36,7 @@ from roamcast.node.schema.key import Key
 from roamcast.node.strategies.mesh.forwarding import MeshForwarding
 from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.schema import churn, faults, groups, obstacles, radio, run, workload, worlds
+from roamcast.topologies.scenario.schema.imported import Imported
 from roamcast.topologies.scenario.schema.middleware import Middleware
 from roamcast.topologies.scenario.schema.mobility import NoPositions, PluginModel, Static, Trace
 from roamcast.topologies.scenario.schema.radio import LinksOptions
@@ -71,6 +72,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[[faults]] of a link": faults.LinkFault,
     "[[faults]] that corrupt": faults.Corruption,
     "[middleware]": Middleware,
+    "[imported]": Imported,
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }
@@ -426,7 +428,7 @@ def _formats() -> Iterator[str]:
 GENERATORS = {
     "commands": _commands,
     "api-experiments": lambda: [
-        *_api("roamcast", "Scenario", "run", "record", "sweep", "advise", "analyse", "load", "Results"),
+        *_api("roamcast", "Scenario", "run", "record", "sweep", "advise", "import_run", "analyse", "load", "Results"),
         *_api("roamcast.analysis.report.studies.comparison", "ComparisonReport"),
         *_api("roamcast", "RoamcastError", "ScenarioError", "AnalysisError"),
     ],

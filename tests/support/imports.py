@@ -9,13 +9,13 @@ from roamcast.analysis.network.intervals import build_intervals, with_early_requ
 from roamcast.analysis.pipeline.driver import analyse_run
 
 
-def imported(folder, scenario=None, values={}, *, out="run", report=False, **options):
+def imported(folder, scenario=None, values=None, *, out="run", report=False, **options):
     """Import and analyse without Spark. An option that has a line break is the text of its table."""
     for name, value in options.items():
         if isinstance(value, str) and "\n" in value:
             options[name] = folder / f"{name}.csv"
             options[name].write_text(value)
-    return analyse_run(api.record_import(scenario, options, values, folder / out), report=report)
+    return analyse_run(api.record_import(scenario, options, values or {}, folder / out), report=report)
 
 
 def measured(result):

@@ -21,7 +21,9 @@ def mac(host):
 
 
 def ip(source, destination, protocol, content, identification=0):
-    addresses = ip_address(ADDRESSES[source][0]).packed + ip_address(ADDRESSES.get(destination, [destination])[0]).packed
+    addresses = (
+        ip_address(ADDRESSES[source][0]).packed + ip_address(ADDRESSES.get(destination, [destination])[0]).packed
+    )
     return struct.pack("!BxHH2xBB2x", 0x45, 20 + len(content), identification, 64, protocol) + addresses + content
 
 
@@ -32,9 +34,9 @@ def udp(source, destination, payload, port=9000, identification=0):
 class Air:
     """Collects each host's frames. `offsets` are those of their clocks, and `snaps` their snap lengths."""
 
-    def __init__(self, offsets={}, snaps={}):
+    def __init__(self, offsets=(), snaps=()):
         self.frames = {host: [] for host in HOSTS}
-        self.offsets, self.snaps = offsets, snaps
+        self.offsets, self.snaps = dict(offsets), dict(snaps)
 
     def send(self, t, sender, target, packet, heard_by):
         frame = mac(target) + mac(sender) + b"\x08\x00" + packet

@@ -11,12 +11,12 @@ from tests.support.imports import imported, warnings
 NOW = 1_800_000_000
 
 
-def logs(flows, offsets, rng, drifts={}):
+def logs(flows, offsets, rng, drifts=None):
     """Return the tables of 90 s of flows that lose a fifth, and each message's true delay or None."""
     sent, received, delays = ["time,host,id,to"], ["time,host,id"], {}
 
     def read(host, t):
-        return f"{offsets[host] + t * (1 + drifts.get(host, 0)):.6f}"
+        return f"{offsets[host] + t * (1 + (drifts[host] if drifts else 0)):.6f}"
 
     for source, destination in flows:
         for step in range(180):
