@@ -9,14 +9,14 @@ from roamcast.experiments.imported.sightings import HostCapture, Identity
 from roamcast.experiments.imported.traffic import ExperimentError
 from roamcast.util.phrases import abbreviate
 
-_UNSPECIFIED = ("0.0.0.0", "::")
+UNSPECIFIED = ("0.0.0.0", "::")
 
 type Captures = Mapping[str, HostCapture]  # by host
 type Votes = defaultdict[str, Counter[str]]  # by address and host
 
 
 def find_owners(captures: Captures, given: Mapping[str, Sequence[str]], has_one_clock: bool) -> dict[str, str]:
-    """Return the host of each address. Raises ExperimentError if a host has none.
+    """Return the host of each address. Raises ExperimentError for a wrong one among those `given`.
 
     The `given` addresses and a file's name come first, then the packets that a capture marks as outgoing. With one
     clock, a packet also comes from the host that saw it first.
@@ -33,12 +33,22 @@ def find_owners(captures: Captures, given: Mapping[str, Sequence[str]], has_one_
             owners |= {str(ip_address(address)): host for address in addresses}
         except ValueError as error:
             raise ExperimentError(f"imported.addresses: {error}; give one such as 10.0.0.1") from None
-    if unknown := [host for host in captures if host not in owners.values()]:
-        remedy = f"give it, as in --address {unknown[0]}=10.0.0.1 (imported.addresses)"
+    return owners
+
+
+def require_addresses(captures: Captures, owners: Mapping[str, str], stray: str, has_one_clock: bool) -> None:
+    """Raise ExperimentError if a flow's address without an owner, `stray`, may be that of a captured host."""
+
+    def kind(text: str) -> tuple[int, bool]:
+        address = ip_address(text)
+        return address.version, address.is_link_local
+
+    known = {host for address, host in owners.items() if kind(address) == kind(stray)}
+    if unknown := [host for host in captures if host not in known]:
+        remedy = f"give it, as in --address {unknown[0]}=IP (imported.addresses)"
         if not has_one_clock:
             remedy += ", or use --clocks shared if all captures come from one machine"
         raise ExperimentError(f"the captures do not show the IP address of {abbreviate(unknown)}; {remedy}")
-    return owners
 
 
 def _outgoing(captures: Captures) -> Votes:
@@ -66,4 +76,4 @@ def _earliest(captures: Captures) -> Votes:
 
 
 def _elect(votes: Votes) -> dict[str, str]:
-    return {address: hosts.most_common(1)[0][0] for address, hosts in votes.items() if address not in _UNSPECIFIED}
+    return {address: hosts.most_common(1)[0][0] for address, hosts in votes.items() if address not in UNSPECIFIED}

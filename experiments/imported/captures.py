@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -10,7 +11,7 @@ from roamcast.analysis.captures.headers import TO_HOST, TO_OTHER
 from roamcast.analysis.captures.pcap import format_error
 from roamcast.analysis.errors import file_errors
 from roamcast.analysis.io.filesystem import AnyPath
-from roamcast.experiments.imported.addresses import Captures, find_owners
+from roamcast.experiments.imported.addresses import UNSPECIFIED, Captures, find_owners, require_addresses
 from roamcast.experiments.imported.multicast import memberships
 from roamcast.experiments.imported.sightings import HostCapture, Identity, Sighting, read_capture
 from roamcast.experiments.imported.traffic import ExperimentError, Publication, Reception, Traffic
@@ -38,13 +39,16 @@ def read_traffic(imported: Imported) -> Traffic:
     traffic.is_dated = any(sightings[0].time >= MIN_UNIX_TIME for sightings in first_packets)
     has_one_clock = imported.clocks == "shared" or (imported.clocks is None and not traffic.is_dated)
     owners = find_owners(captures, imported.addresses, has_one_clock)
+    has_services = imported.filter is not None
+    for stray in _stray_addresses(captures, owners, has_services):
+        require_addresses(captures, owners, stray, has_one_clock)
     stations = {host: _stations(host, capture, owners) for host, capture in captures.items()}
     for host, capture in captures.items():
         own = [(frame.time, report) for frame, report in capture.reports if frame.station in stations[host]]
         traffic.memberships += memberships(host, own)
         addresses = [address for address, owner in owners.items() if owner == host]
-        traffic.notes.append(f"{host}: {len(capture.packets):,} packets; address {abbreviate(addresses)}")
-    _add_packets(traffic, captures, owners, stations, has_services=imported.filter is not None)
+        traffic.notes.append(f"{host}: {len(capture.packets):,} packets; address {abbreviate(addresses) or 'unknown'}")
+    _add_packets(traffic, captures, owners, stations, has_services)
     if not traffic.publications:
         reasons = "".join(f", and {warning.message}" for warning in traffic.warnings[:1])
         hint = "capture the flows at their senders and at their receivers"
@@ -75,6 +79,27 @@ def _read_folder(folder: Path, traffic: Traffic) -> dict[str, HostCapture]:
     return captures
 
 
+def _stray_addresses(captures: Captures, owners: Mapping[str, str], has_services: bool) -> list[str]:
+    """Return the sources and the unicast destinations of datagrams that belong to no known host."""
+    addresses = set()
+    for capture in captures.values():
+        for identity, frames in capture.packets.items():
+            if _is_datagram(identity, has_services):
+                addresses.add(identity.source)
+                if not _is_for_group(identity, frames[0]):
+                    addresses.add(identity.destination)
+    return sorted(addresses - owners.keys() - {*UNSPECIFIED})
+
+
+def _is_for_group(identity: Identity, frame: Sighting) -> bool:
+    return frame.is_broadcast or _is_multicast(identity.destination)
+
+
+@cache
+def _is_multicast(address: str) -> bool:
+    return ip_address(address).is_multicast
+
+
 def _stations(host: str, capture: HostCapture, owners: Mapping[str, str]) -> set[str | None]:
     """Return the MAC addresses from which a host has sent."""
     return {frames[0].station for identity, frames in capture.packets.items() if owners.get(identity.source) == host}
@@ -100,7 +125,7 @@ def _add_packets(
         if not _is_datagram(identity, has_services):
             continue
         receiver = owners.get(identity.destination)
-        if receiver is None and not (sent.is_broadcast or ip_address(identity.destination).is_multicast):
+        if receiver is None and not _is_for_group(identity, sent):
             outside[_flow(identity)] += 1
             continue
         if is_repeated:

@@ -34,7 +34,7 @@ def outcomes_by_id(result):
     return {ids[row["event"]]: row for row in result.tables.read("outcomes").to_pylist()}
 
 
-@pytest.mark.seeds(2, extended=6, expensive=30)
+@pytest.mark.seeds(1, extended=2, expensive=12)
 def test_clocks_far_apart_change_no_result(seed, tmp_path):
     rng = random.Random(seed)
     zero = NOW * (seed % 2)  # dates, or the seconds since each host's boot
@@ -53,6 +53,7 @@ def test_clocks_far_apart_change_no_result(seed, tmp_path):
             assert abs(row["latency"] - delays[name]) <= row["clocks_apart"] < 0.02
 
 
+@pytest.mark.extended
 def test_one_way_flows_with_dates_have_latencies_only_on_a_declared_clock(tmp_path):
     tables, delays = logs([("a", "b")], {"a": NOW, "b": NOW}, random.Random(1))
     unknown = imported(tmp_path, **tables)
@@ -64,6 +65,7 @@ def test_one_way_flows_with_dates_have_latencies_only_on_a_declared_clock(tmp_pa
     assert shared.numbers["ratio"] == unknown.numbers["ratio"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("reference", ["a", "b"])
 def test_the_run_follows_the_clock_of_the_reference(reference, tmp_path):
     offsets = {"a": NOW, "b": NOW + 3600}

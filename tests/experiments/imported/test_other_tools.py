@@ -44,8 +44,6 @@ def test_the_captures_of_iperf_give_its_own_losses(interface, destination, optio
             lost, total = map(int, re.search(r"(\d+)/ *(\d+) +\(", log.read_text()).groups())
             assert lost > 0
             reported[log.stem] = total - lost, total
-    if interface == "eth0":  # cy takes no part, and has no packet that shows its address
-        options["addresses"] = {"cy": ["10.0.0.3"]}
     result = imported(tmp_path, captures=tmp_path / "captures", filter="port = 5001", **options)
     assert by_host(result, "node") == reported
 

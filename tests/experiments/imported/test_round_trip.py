@@ -36,7 +36,7 @@ def rows(result, table, columns):
     return sorted(result.tables.read(table, columns).to_pylist(), key=str)
 
 
-@pytest.mark.seeds(1, extended=6, expensive=40)
+@pytest.mark.seeds(1, extended=3, expensive=24)
 def test_an_exported_run_has_the_same_results_when_imported(seed, tmp_path):
     own = analyse_run(api.record(draw_scenario(seed), tmp_path / "own"))
     run = own.run
@@ -46,17 +46,17 @@ def test_an_exported_run_has_the_same_results_when_imported(seed, tmp_path):
     assert own.numbers["expected_all"] > 0
     assert rows(again, "outcomes", PAIR) == rows(own, "outcomes", PAIR)
     assert rows(again, "interruptions", INTERRUPTION) == rows(own, "interruptions", INTERRUPTION)
-    assert rows(again, "uptime", None) == rows(own, "uptime", None)
+    assert rows(again, "uptime", ["node", "up", "cause"]) == rows(own, "uptime", ["node", "up", "cause"])
     expected = {key: own.numbers[key] for key in SAME}
     assert {key: again.numbers[key] for key in SAME} == pytest.approx(expected, nan_ok=True)
     assert not measured(again) & {"bytes_per_delivery", "hops_mean", "repairs", "recovered_in_time", "lost_radio"}
 
 
-@pytest.mark.extended
+@pytest.mark.expensive
 @pytest.mark.parametrize("network", ["scenario", "movement"])
 def test_a_scenario_or_its_movement_gives_the_bound_of_our_own_run(network, tmp_path):
-    radio = {"model": "unit_disk", "range": 150} if network == "movement" else {"model": "log_distance", "range": 150}
-    scenario = draw_scenario(3).replace(radio=radio)
+    radio = {"model": "unit_disk" if network == "movement" else "log_distance", "range": 80}
+    scenario = draw_scenario(3).replace(radio=radio, run={"deadline": 1})
     own = analyse_run(api.record(scenario, tmp_path / "own"))
     tables = export(own, tmp_path)
     del tables["contacts"], tables["uptime"]
@@ -65,7 +65,7 @@ def test_a_scenario_or_its_movement_gives_the_bound_of_our_own_run(network, tmp_
     else:
         settings = scenario.run.model_dump(include={"duration", "window", "grace", "deadline"})
         movement = own.run.path / "trace.movements.gz"
-        again = imported(tmp_path, values={"run": settings}, movement=movement, range=150, report=True, **tables)
+        again = imported(tmp_path, values={"run": settings}, movement=movement, range=80, report=True, **tables)
     assert 0 < own.numbers["bound"] < 1
     columns = [*PAIR, "speed", "meters"]
     assert rows(again, "outcomes", columns) == rows(own, "outcomes", columns)

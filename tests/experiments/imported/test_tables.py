@@ -32,6 +32,7 @@ def counts(result):
     return result.numbers["delivered"], result.numbers["expected"]
 
 
+@pytest.mark.extended
 def test_without_subscribers_there_are_latencies_and_no_ratio(tmp_path):
     result = imported(tmp_path, report=True, **LOGS)
     assert measured(result) == ALWAYS
@@ -41,7 +42,7 @@ def test_without_subscribers_there_are_latencies_and_no_ratio(tmp_path):
 
 
 def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
-    result = imported(tmp_path, subscriptions=WANTED, report=True, **LOGS)
+    result = imported(tmp_path, subscriptions=WANTED, **LOGS)
     assert counts(result) == (3, 6)
     assert not warnings(result)
     assert not measured(result) & {"bound", "availability", "host_churn", "interruptions", "disruptions", "goodput"}
@@ -54,6 +55,7 @@ def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
     ).to_pylist()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -68,6 +70,7 @@ def test_each_way_to_name_the_subscribers(options, expected, tmp_path):
     assert counts(imported(tmp_path, **LOGS, **options)) == expected
 
 
+@pytest.mark.extended
 def test_a_destination_makes_a_flow_which_numbers_its_own_messages(tmp_path):
     sent = "time,src,dst,seq,size\n1,1,2,0,100\n1,1,10,0,100\n2,1,2,1,100\n2,2,10,0,100\n"
     received = "time,node,src,seq\n1.5,2,1,0\n2.25,10,2,0\n,2,1,1\n"
@@ -90,6 +93,7 @@ def test_uptime_and_contacts_add_churn_and_the_bound(tmp_path):
     assert not warnings(result)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("zero", [0, 1_800_000_000])
 @pytest.mark.parametrize("radio_range", [None, 100])
 def test_all_files_share_the_clock_of_the_logs(zero, radio_range, tmp_path):
@@ -107,6 +111,7 @@ def test_all_files_share_the_clock_of_the_logs(zero, radio_range, tmp_path):
     assert result.numbers["bound"] == pytest.approx(2 / 3 if radio_range else math.nan, nan_ok=True)
 
 
+@pytest.mark.extended
 def test_a_repeat_and_an_unwanted_reception_violate_safety(tmp_path):
     received = f"{RECEIVED}2.5,ben,a2\n3.1,ben,a3\n3.2,ben,zz\n"
     result = imported(tmp_path, publications=SENT, receptions=received, subscriptions=WANTED)

@@ -14,7 +14,7 @@ FLOWS = """
 run = { duration = 20, deadline = 2, grace = 0 }
 hosts.names = ["ann", "ben"]
 mobility = { model = "static", positions = [[0, 0], [100, 0]] }
-workload.flows = { pairs = [["ann", "ben"]], rate = 1 }
+workload.flows = { pairs = [["ann", "ben"]] }
 """
 
 
