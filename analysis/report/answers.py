@@ -40,7 +40,7 @@ def answers(numbers: Mapping[str, float], out_of_range: str = "") -> list[Answer
     if not numbers.get("expected_all", 0) > 0:
         return []
     found = [Answer("Arrived", _arrived(numbers))]
-    if math.isnan(numbers.get(f"budget_lost_{SUBSCRIBER_DOWN}", math.nan)):  # Every run that has `waits` shows it.
+    if math.isnan(numbers.get("budget_lost_unknown", math.nan)):  # Every run that has `waits` shows it.
         return found
     losses = _by_cause(numbers, "lost")
     found.append(Answer("Why not", _why(losses, out_of_range)))

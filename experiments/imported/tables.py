@@ -11,7 +11,7 @@ from roamcast.experiments.imported.traffic import CLIENT, Publication, Reception
 from roamcast.mobility import TraceError
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import TableOptions
-from roamcast.mobility.io.tables.accounting import note_unused, read_accounted
+from roamcast.mobility.io.tables.accounting import read_accounted
 from roamcast.mobility.io.tables.column import MISSING, Column
 from roamcast.mobility.io.tables.headings import DATE_HEADINGS, HOST_HEADINGS, TIME_HEADINGS, roles_by_heading
 from roamcast.mobility.io.tables.table import Kind, Table, read_table
@@ -29,6 +29,7 @@ _HOSTS = " ".join(heading for heading in HOST_HEADINGS.split() if heading.starts
 _IDS = "id messageid msgid eventid packetid pktid uid uuid seq seqno seqnum sequence message msg event packet"
 _SENDERS = "publisher sender source src from origin"
 _RECEIVERS = "subscriber receiver destination dst dest to"
+_SIZE_UNITS = {"b": 1.0, "byte": 1.0, "bytes": 1.0}
 _FLOWS = "flow flowid stream"
 
 type Key = tuple[str, ...]  # the cells that identify a message
@@ -113,6 +114,7 @@ def read_traffic(imported: Imported) -> Traffic:
     traffic = Traffic()
     _add_publications(traffic, sent, imported.filter or "")
     _add_receptions(traffic, received, _find_publications(sent, received))
+    _check_destinations(traffic, sent)
     _describe(traffic, sent, "publications")
     _describe(traffic, received, "receptions")
     return traffic
@@ -124,11 +126,9 @@ def add_subscriptions(traffic: Traffic, imported: Imported) -> None:
     path = Path(imported.subscriptions)
     options = (imported.subscriptions_options or TableOptions()).for_table()
     table = read_table(path, Source(path, (path,), options), _SUBSCRIPTIONS)
-    note_unused(table)
-    if table.unused and not options.columns and not table.columns.keys() & {"filter", "topic"}:
-        heading = next(iter(table.unused.values()))
-        remedy = f"write it as a column filter, or use {table.columns_key()} if each host wanted everything"
-        raise table.error(f"found the column {quote(heading)}, which could say what a host wanted; {remedy}")
+    if table.unused and not options.columns:
+        found = f"found the column {quote(next(iter(table.unused.values())))}, which could say what a host wanted"
+        raise table.error(f"{found}; write that as filter, start and end, or set it aside with {table.columns_key()}")
     has_clients = "client" in table.columns and any(row.client != CLIENT for row in traffic.receptions)
     clients = table.columns["client"].cells if has_clients else repeat(CLIENT)
     hosts = _hosts(traffic, table.columns["host"])
@@ -181,7 +181,7 @@ def _add_publications(traffic: Traffic, table: Table, filters: str) -> None:
     times = columns["time"].require(_moments(traffic, table, hosts))
     payloads = np.zeros(len(hosts))
     if "bytes" in columns:
-        payloads = columns["bytes"].require(table.numbers(columns["bytes"]))
+        payloads = columns["bytes"].require(table.measures(columns["bytes"], _SIZE_UNITS))
         columns["bytes"].refuse((payloads < 0) | (payloads > MAX_PAYLOAD) | (payloads % 1 > 0), "expected a size")
     else:
         traffic.unmeasured.add("payloads")
@@ -197,14 +197,16 @@ def _add_publications(traffic: Traffic, table: Table, filters: str) -> None:
 
 def _attributes(table: Table, filters: str) -> dict[str, Sequence[Value | None]]:
     """Return the values of each attribute in all rows. The id and the topic are text, whatever they look like."""
-    texts = {role: list(map(_whole, table.columns[role].cells)) for role in ("id", "topic") if role in table.columns}
-    typed = {role: column for role, column in table.columns.items() if role.isdecimal() or role in ("flow", "bytes")}
-    if not typed:
-        return dict(texts)
-    try:
-        return texts | logs.read_attributes(table, list(typed.values()), filters)
-    except InputError as error:
-        raise table.error(f"found {error}") from None
+    attributes: dict[str, Sequence[Value | None]] = {}
+    for role in ("id", "topic"):
+        if role in table.columns:
+            attributes[role] = list(map(_whole, table.columns[role].cells))
+    if typed := [column for role, column in table.columns.items() if role.isdecimal() or role in ("flow", "bytes")]:
+        try:
+            attributes.update(logs.read_attributes(table, typed, filters))
+        except InputError as error:
+            raise table.error(f"found {error}") from None
+    return attributes
 
 
 def _find_publications(sent: Table, received: Table) -> list[int | None]:
@@ -248,6 +250,17 @@ def _add_receptions(traffic: Traffic, table: Table, publications: Sequence[int |
     if unknown:
         first = f"{table.path.name}:{table.lines[unknown[0]]}"
         traffic.warn(f"{len(unknown):,} receptions have no publication, and are left out; the first is {first}")
+
+
+def _check_destinations(traffic: Traffic, table: Table) -> None:
+    """Refuse a destination such as an address or `broadcast`, all of whose messages would count as lost."""
+    hosts = {row.host for row in traffic.publications} | {row.host for row in traffic.receptions}
+    for reception in traffic.receptions:
+        receivers = traffic.publications[reception.publication].receivers
+        if receivers and receivers[0] not in hosts:
+            problem = f"no such host has any row, but {quote(reception.host)} received the message"
+            remedy = "write the name of a host, or nothing for a broadcast"
+            raise table.columns["destination"].error_in(reception.publication, f"{problem}, so {remedy}")
 
 
 def _edges(table: Table, role: str, default: float) -> np.ndarray:

@@ -84,7 +84,9 @@ class ImportedRun:
             for self._clock.time, _, kind, fields in self._records.of(host):
                 record(kind, **fields)
         self._clock.time = self._duration
-        directory.manifest["warnings"] = [*directory.manifest["warnings"], *map(asdict, self._traffic.warnings)]
+        warnings = directory.manifest["warnings"]
+        assert isinstance(warnings, list)
+        warnings += map(asdict, self._traffic.warnings)
 
     def manifest_entries(self) -> dict[str, object]:
         traffic = self._traffic

@@ -174,6 +174,8 @@ def advise(draft: Draft, sweep: Callable[[Study], SweepResults], metric: str | N
     """Run the draft and its variants through `sweep`, and rank them. Raises RoamcastError."""
     check_metric(metric)
     study = draft.build()
+    if not draft.lists_variants and study.settings[0].scenario.imported:
+        raise ScenarioError.at(draft.path, "imported", "an experiment that cannot be varied", "give a simulation")
     if not draft.lists_variants and study.settings[0].scenario.middleware:
         hint = "list the changes to try as the [[settings]] of a study, after the baseline"
         raise ScenarioError.at(draft.path, "middleware", "a system whose settings Roamcast does not know", hint)

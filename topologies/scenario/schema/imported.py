@@ -47,9 +47,15 @@ class Imported(Section):
         "by default 0, but with dates the start of the movement, of the churn or of the logs",
     )
     radio_known: bool = Field(True, description="[radio] describes the experiment's links; if not, there is no bound")
-    publications_options: TableOptions | None = Field(None, description="how to read that table, with the keys of [workload.log_options] except `start`")
-    receptions_options: TableOptions | None = Field(None, description="how to read that table, with the keys of [workload.log_options] except `start`")
-    subscriptions_options: TableOptions | None = Field(None, description="how to read that table, with the keys of [workload.log_options] except `start`")
+    publications_options: TableOptions | None = Field(
+        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+    )
+    receptions_options: TableOptions | None = Field(
+        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+    )
+    subscriptions_options: TableOptions | None = Field(
+        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+    )
 
 
 def as_recorded(tables: dict[str, Any]) -> dict[str, Any]:
