@@ -27,6 +27,7 @@ GROUPS = {  # the sections of the help
         *("analyse", "compare", "plot", "sql", "serve"),
     ),
     "Prepare movement": ("trace",),
+    "Analyse other systems": ("import",),
     "Inspect and debug": ("explain", "capture", "journal", "exec"),
     "On real hosts": ("fleet", "key", "node", "radio", "status", "pub", "sub", "mqtt"),
     "Repeat the papers' evaluation": ("reproduce",),
