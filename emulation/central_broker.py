@@ -23,12 +23,27 @@ def node_settings(scenario: Scenario, movement: Movement, hosts: Iterable[int]) 
 
 def derived_settings(scenario: Scenario, movement: Movement) -> dict[str, Any]:
     """Return the keys of [node] that follow from the movement and the workload. Most strategies have none."""
-    if "central_broker" not in config.enabled_features(scenario.node.model_dump()):
+    if not _has_central_broker(scenario):
         return {}
     place = scenario.node.central_broker
     if place < 0:
         place = most_central_broker(scenario, movement)
     return {"central_broker": place, "direct_flows": scenario.node.direct_flows and _flows_can_be_direct(scenario)}
+
+
+def describe(scenario: Scenario) -> list[str]:
+    """Return a line on the central broker, or none if the workload has only flows between brokers."""
+    workload = scenario.workload
+    is_needed = workload.kinds or workload.subscribe or workload.roam or not scenario.node.direct_flows
+    if not is_needed or not _has_central_broker(scenario):
+        return []
+    derived = derived_settings(scenario, scenario.movement())
+    flows = "" if derived["direct_flows"] else ", also for flows"
+    return [f"Central broker: {scenario.naming.describe(derived['central_broker'])}{flows}"]
+
+
+def _has_central_broker(scenario: Scenario) -> bool:
+    return "central_broker" in config.enabled_features(scenario.node.model_dump())
 
 
 def most_central_broker(scenario: Scenario, movement: Movement) -> int:

@@ -97,6 +97,7 @@ class PublishedEvent(Event):
         self.expires: float = self.published + (first.lifetime or math.inf)  # s
         self.area = destination(self.attributes)
         self.max_hops: float | None = self._attribute("@max_hops").get("n")
+        self.destination: float | None = self._attribute("to").get("n")  # the host that a flow's event names
 
     def _attribute(self, name: str) -> Mapping[str, Any]:
         """Return an attribute's value by its type, in which all other types are None. Empty if it is absent."""

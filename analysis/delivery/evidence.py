@@ -104,6 +104,7 @@ class Evidence(NamedTuple):
     onward_progress: Mapping[tuple[int, str, str], LinkProgress]  # by (host, incoming link, outgoing link)
     catches_up: bool = False  # whether the workload's subscriptions are durable
     selfish_hosts: frozenset[int] = frozenset()  # those that withheld any event
+    central_broker: int | None = None  # the host that relays the events under one-to-one routing
 
     def is_durable(self, client: str) -> bool:
         """Return whether the client of this name has durable subscriptions."""
@@ -144,7 +145,14 @@ def collect_evidence(
         onward_progress=_progress(records.sums["last_forwarded"], ["node", "from", "to"]),
         catches_up=run.scenario.get("workload", {}).get("catch_up", False),
         selfish_hosts=frozenset(records.sums["event_withheld"].get("node", ())),
+        central_broker=_central_broker(records.sums["part_record"]),
     )
+
+
+def _central_broker(part_records: pd.DataFrame) -> int | None:
+    if part_records.empty:
+        return None
+    return next((int(host) for host in part_records["node"][part_records["name"] == "CentralBrokerUsed"]), None)
 
 
 def _first_times(records: pd.DataFrame) -> dict[LinkEnd, float]:

@@ -393,6 +393,8 @@ class LossClassifier:
         if self._only_at_source and not self._was_up(source, published, published + RADIO_REPORT_INTERVAL):
             return HOLDER_DOWN, NO_HOP
         broker = self._broker_of(host)
+        if finding := self._through_central_broker(host, broker):
+            return finding
         if broker in self._trace.seen:
             if broker == host:
                 return NOT_DELIVERED, NO_HOP
@@ -405,6 +407,24 @@ class LossClassifier:
         if cause[0] == "not_forwarded" and is_dropped:
             return DROPS["congestion"], hop
         return cause, hop
+
+    def _through_central_broker(self, host: int, broker: int) -> tuple[Cause, FailedHop] | None:
+        """Explain the losses that only a central broker causes. A flow's events may go straight to their host."""
+        event = self._event
+        central = self._evidence.central_broker
+        if central is None or event.destination == host:
+            return None
+        if central not in self._trace.seen:
+            if not self._was_up(central, event.published, event.published):
+                return ("node_down", "the central broker was down"), NO_HOP
+            (reason, _), hop = self._mesh.cause(central)
+            return (reason, "it never reached the central broker"), hop
+        if broker != central and broker in event.nodes("event_sent"):
+            return (
+                "not_forwarded",
+                "its host only relayed it, and got no copy from the central broker",
+            ), NO_HOP
+        return None
 
     def _was_alone_on_tree(self, host: int) -> bool:
         """A node of the default strategy starts on a tree of its own, and takes no broadcast until it has left that."""

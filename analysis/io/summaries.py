@@ -77,6 +77,7 @@ COUNTED = {
     "records_lost": ([], ["records"], []),
     "records_thinned": ([], ["records"], ["t"]),
     "storage_failed": (["error"], [], []),
+    "part_record": (["name"], [], []),
     "slow_sync": ([], [], ["seconds"]),
 }
 AGGREGATES = (*COUNTED, "dropped", "sequences", "last_forwarded")

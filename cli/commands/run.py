@@ -173,7 +173,7 @@ def _read(args: Arguments, seed: int | None) -> Scenario:
 def _load(args: Arguments, seed: int | None) -> Scenario:
     """Load the scenario with the options applied, and print the summaries of its inputs."""
     from roamcast.cli.compiler import automatic
-    from roamcast.emulation import overview
+    from roamcast.emulation import central_broker, overview
     from roamcast.topologies.scenario import summary
 
     scenario = _read(args, seed)
@@ -195,6 +195,7 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
             *summary.churn_trace_summary(scenario),
             *summary.outage_summary(scenario),
             *network,
+            *central_broker.describe(scenario),
             *summary.overridden_defaults(scenario),
         ):
             print(line, file=sys.stderr if args.json else sys.stdout, flush=True)

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.central_broker import derived_settings
+from roamcast.emulation.central_broker import derived_settings, describe
 from roamcast.experiments.studies.backends import measure_scenario
 from tests.support import runs
 
@@ -58,6 +58,18 @@ def test_without_positions_it_is_the_host_with_the_most_contact(tmp_path):
 def test_an_impossible_place_is_refused(tmp_path, overrides, error):
     with pytest.raises(topologies.ScenarioError, match=f"node.central_broker: .*{error}"):
         load(tmp_path, overrides)
+
+
+@pytest.mark.parametrize(
+    ("overrides", "lines"),
+    [
+        ({}, ['Central broker: host 2 ("c")']),
+        (FLOW, []),
+        (FLOW | {"workload.roam": ["e"]}, ['Central broker: host 2 ("c"), also for flows']),
+    ],
+)
+def test_a_run_names_the_central_broker_if_it_has_work(tmp_path, overrides, lines):
+    assert describe(load(tmp_path, overrides)) == lines
 
 
 def test_other_strategies_have_no_such_settings(tmp_path):

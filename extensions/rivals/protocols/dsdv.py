@@ -165,8 +165,7 @@ class Dsdv(UnicastStrategy):
         route.next_hop = sender
         route.sequence = sequence
         route.hop_count = min(max(hop_count, 0) + 1, INFINITY)
-        is_urgent = route.hop_count == INFINITY or route.advertised_hop_count in (INFINITY, None)
-        if is_urgent or route.hop_count == route.advertised_hop_count:
+        if route.hop_count == INFINITY or route.advertised_hop_count in (INFINITY, None):
             route.advertise_at = now
         else:
             route.advertise_at = route.first_heard_at + 2 * route.settling_time

@@ -69,20 +69,37 @@ class LinkCache:
         self.timeout = timeout
         self.now = now
         self.expiries: BoundedDict[int, dict[int, float]] = BoundedDict(MAX_ENTRIES)  # by the two ends of a link
+        self.found: dict[int, Route] = {}  # by target, since the latest new link; a search per packet is costly
 
     def add(self, route: Route) -> None:
-        expires_at = self.now() + self.timeout
-        for node in route:
-            if node not in self.expiries:
-                self.expiries.put(node, {})
+        now = self.now()
         for one, other in pairwise(route):
-            self.expiries[one][other] = self.expiries[other][one] = expires_at
+            links = self.links_of(one)
+            if links.get(other, now) <= now:
+                self.found.clear()
+            links[other] = self.links_of(other)[one] = now + self.timeout
+
+    def links_of(self, node: int) -> dict[int, float]:
+        links = self.expiries.get(node)
+        if links is None:
+            self.expiries.put(node, links := {})
+        return links
 
     def remove(self, one: int, other: int) -> None:
         self.expiries.get(one, {}).pop(other, None)
         self.expiries.get(other, {}).pop(one, None)
 
-    def route_to(self, target: int, avoid: Route = ()) -> Route | None:
+    def route_to(self, target: int) -> Route | None:
+        """Return a shortest route, or None."""
+        now = self.now()
+        route = self.found.pop(target, None)
+        if route is None or any(self.links_of(one).get(other, now) <= now for one, other in pairwise(route)):
+            route = self.search(target)
+        if route is not None:
+            self.found[target] = route
+        return route
+
+    def search(self, target: int, avoid: Route = ()) -> Route | None:
         """Return a shortest route without the nodes of `avoid`, or None. Of equal ones, the freshest wins."""
         now = self.now()
         if max(self.expiries.get(target, {}).values(), default=now) <= now:
@@ -151,7 +168,7 @@ class Dsr(UnicastStrategy):
         if header is None:
             self.originate(packet)
         elif self.node in header.route[:-1]:
-            self.learn(header.route[: header.route.index(self.node) + 1])
+            self.learn(header.route)
             self.forward(packet, header)
 
     def on_packet_returned(self, packet: DataPacket, sender: int, header: SourceRoute) -> None:
@@ -177,11 +194,11 @@ class Dsr(UnicastStrategy):
         self.call_later(NONPROP_REQUEST_TIMEOUT, lambda: self.flood_request(target, buffer, REQUEST_PERIOD))
 
     def forward(self, packet: DataPacket, header: SourceRoute) -> None:
-        route = header.route
-        position = route.index(self.node)
-        self.cache.add(route[position:])  # a route in use does not expire
+        position = header.route.index(self.node)
+        if position == 0:
+            self.cache.add(header.route)  # a route in use does not expire
         on_failure = partial(self.packet_failed, packet, header)
-        self.send_packet(route[position + 1], packet, header, retransmit=False, on_failure=on_failure)
+        self.send_packet(header.route[position + 1], packet, header, retransmit=False, on_failure=on_failure)
 
     # ---- route discovery (8.2)
     def send_request(self, target: int, ttl: int) -> None:
@@ -218,7 +235,7 @@ class Dsr(UnicastStrategy):
         self.learn(route)
         if request.target == self.node:  # 8.2.4
             self.send_back(RouteReply(route))
-        elif rest := self.cache.route_to(request.target, avoid=request.route):  # 8.2.3
+        elif rest := self.cache.search(request.target, avoid=request.route):  # 8.2.3
             self.send_back(RouteReply(request.route + rest))
         elif request.ttl > 1:
             self.broadcast_soon(request._replace(ttl=request.ttl - 1, route=route))

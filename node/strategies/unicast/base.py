@@ -12,7 +12,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.strategies.mesh.event import Event
 from roamcast.node.strategies.mesh.forwarding import RECENT_EVENTS, MeshForwarding
 from roamcast.node.strategies.mesh.subscribers import Subscribers
-from roamcast.node.strategies.unicast.central_broker import CentralBroker
+from roamcast.node.strategies.unicast.central_broker import CentralBroker, CentralBrokerUsed
 from roamcast.node.strategies.unicast.packets import (
     CentralAck,
     CentralSubscribe,
@@ -33,6 +33,7 @@ class _CentralMessages(Part):
     """A part of its own, so that the routing protocol's `on_message` and counters stay the protocol's."""
 
     messages = (CentralSubscribe, CentralAck)
+    records = (CentralBrokerUsed,)
     counters = ("central_retries", "central_given_up")
 
     def __init__(self, receive: Callable[[int, CentralSubscribe | CentralAck], None]) -> None:

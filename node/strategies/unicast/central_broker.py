@@ -22,6 +22,12 @@ from roamcast.node.wire.events import untagged
 SILENT_KEEPALIVES = 2  # After this many, a node is forgotten, so that no more routes to it are sought.
 
 
+class CentralBrokerUsed(NamedTuple):
+    """The record by which the analysis knows the central broker. One per incarnation, and none if only flows run."""
+
+    epoch: int
+
+
 class _Session(NamedTuple):
     """A node's latest `CentralSubscribe`."""
 
@@ -38,9 +44,16 @@ class CentralBroker:
         self._subscribers = subscribers
         self._store = store
         self._sessions: BoundedDict[int, _Session] = BoundedDict(MAX_SUBSCRIBERS)
+        self._is_used = False
+
+    def _record_use(self) -> None:
+        if not self._is_used:
+            self._is_used = True
+            self._part.record(CentralBrokerUsed(self._part.epoch))
 
     def distribute(self, event: Event, origin: int) -> None:
         """Send a new event to its subscribers, except the node that it came from."""
+        self._record_use()
         if window := self._part.parameters.backfill_window:
             self._store.add(event.message, event.published_at, keep=window)
         for node in self._subscribers.matching(event):
@@ -49,6 +62,7 @@ class CentralBroker:
 
     def subscribe(self, message: CentralSubscribe) -> None:
         """Replace a node's filters, unless the message has been overtaken, and send what the node has missed."""
+        self._record_use()
         node, _, epoch, serial, _ = message.address
         now = self._part.now()
         session = self._sessions.get(node)

@@ -45,6 +45,29 @@ def test_loss_causes(tmp_path, positions, node, tables, reason, hops):
         assert any("faded" in row["detail"] for row in lost)
 
 
+@pytest.mark.parametrize(
+    ("fault", "reason", "detail"),
+    [
+        ({"at": 5.9, "action": "crash", "host": 1}, "node_down", "the central broker was down"),
+        ({"at": 5.9, "action": "cut", "link": [2, 1]}, "link_broke", "it never reached the central broker"),
+    ],
+)
+def test_a_loss_on_the_way_to_the_central_broker_names_it(tmp_path, fault, reason, detail):
+    """The subscriber, host 2, relays the events from host 0 to the central broker."""
+    node = {"strategy": "dsdv", "dsdv_link_reports": False, "central_broker": 1}
+    run = analysed(tmp_path, [[0, 0], [200, 0], [100, 0]], node, faults=[fault])
+    assert {(row["reason"], row["detail"]) for row in run.tables.read("outcomes").to_pylist()} == {(reason, detail)}
+
+
+def test_a_subscriber_that_has_only_relayed_an_event_does_not_count_as_reached(tmp_path):
+    node = {"strategy": "dsdv", "central_broker": 1, "central_keepalive": 1000, "central_retries": 0}
+    faults = [{"at": 3, "action": "crash", "host": 1, "duration": 0.1}]  # which loses the subscription
+    node["dsdv_update_interval"] = 1.0
+    run = analysed(tmp_path, [[0, 0], [200, 0], [100, 0]], node, faults=faults)
+    [detail] = {row["detail"] for row in run.tables.read("outcomes").to_pylist()}
+    assert detail.startswith("its host only relayed it")
+
+
 def test_a_route_that_breaks_is_blamed_although_one_of_its_hosts_is_in_range_of_the_subscriber(tmp_path):
     faults = [
         {"at": 0, "link": [0, 2], "action": "cut"},  # so that the route takes the detour

@@ -111,15 +111,6 @@ def test_the_cache_finds_the_shortest_route_and_of_those_the_one_that_lasts_long
     time = 0.0
     cache = LinkCache(0, 10.0, lambda: time)
     links = {}
-    for _ in range(25):
-        time += draw.random()
-        route = tuple(draw.sample(range(8), 2))
-        if draw.random() < 0.8:
-            cache.add(route)
-            links[frozenset(route)] = time + 10
-        else:
-            cache.remove(*route)
-            links.pop(frozenset(route), None)
 
     def routes(start, target):
         if start[-1] == target:
@@ -131,5 +122,19 @@ def test_the_cache_finds_the_shortest_route_and_of_those_the_one_that_lasts_long
     def cost(route):
         return route and (len(route), -min(links[frozenset(link)] for link in zip(route, route[1:])))
 
-    for target in range(1, 7):
-        assert cost(cache.route_to(target, avoid=(7,))) == min(map(cost, routes((0,), target)), default=None)
+    for _ in range(30):
+        time += draw.random()
+        link = tuple(draw.sample(range(7), 2))
+        if draw.random() < 0.8:
+            cache.add(link)
+            links[frozenset(link)] = time + 10
+        else:
+            cache.remove(*link)
+            links.pop(frozenset(link), None)
+        for target in (1, 2):
+            every = list(routes((0,), target))
+            assert cost(cache.search(target, avoid=(3,))) == min(
+                (cost(one) for one in every if 3 not in one), default=None
+            )
+            shortest = [one for one in every if len(one) == min(map(len, every))]
+            assert cache.route_to(target) in (shortest or [None])
