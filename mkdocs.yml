@@ -101,6 +101,7 @@ nav:
       - results/studies.md
       - results/tree.md
       - results/validation.md
+      - results/rivals.md
       - results/worlds.md
       - results/performance.md
   - Reference:

@@ -2,7 +2,7 @@
 
 The README shows the figure of contributions too.
 
-    python -m benchmarks.protocols.bench_studies {contributions | filters | pause-time}
+    python -m benchmarks.protocols.bench_studies {contributions | filters | group-size | pause-time}
 
 The runs go to studies/NAME, and finished ones are reused.
 """
@@ -43,9 +43,18 @@ def savings(results: Results) -> Iterator[list[str]]:
 
 def without_pauses(results: Results) -> Iterator[list[str]]:
     """Yield the header and rows of each protocol's metrics at pause time 0."""
+    return _by_protocol("Without pauses", results.where(pause=0))
+
+
+def largest_group(results: Results) -> Iterator[list[str]]:
+    """Yield the header and rows of each protocol's metrics with the most subscribers."""
+    return _by_protocol("20 subscribers", results.where(count=20))
+
+
+def _by_protocol(heading: str, results: Results) -> Iterator[list[str]]:
     metrics = [BY_KEY[key] for key in ("ratio", "latency_mean", "airtime_per_delivery", "routing_load", "busy_share")]
-    yield ["Without pauses", *(metric.name for metric in metrics)]
-    for label, runs in results.where(pause=0).settings().items():
+    yield [heading, *(metric.name for metric in metrics)]
+    for label, runs in results.settings().items():
         yield [label, *(format_estimate(runs.summary().estimate(metric.key), metric.form) for metric in metrics)]
 
 
@@ -76,6 +85,7 @@ def _scaled(key: str, value: float, sign: str = "") -> str:
 STUDIES = {
     "contributions": ("Change in delivery, interruptions and airtime without each mechanism", effects),
     "filters": ("Normalized cost, bytes and airtime against the number of filters", savings),
+    "group-size": ("Delivery ratio, delay and airtime against the number of subscribers", largest_group),
     "pause-time": ("Delivery ratio, delay and airtime against pause time", without_pauses),
 }
 

@@ -61,6 +61,8 @@ def _remedies(node: Mapping[str, Any]) -> Iterator[Variant]:
     yield Variant("wider first request", {"aodv_ttl_start": 5}, ("search",))
     yield Variant("quicker leader beacons", scaled("leader_interval", 0.5), ("search", "return"))
     yield Variant("quicker topology updates", scaled("olsr_tc_interval", 0.5), ("search", "routes"))
+    yield Variant("quicker route updates", scaled("dsdv_update_interval", 0.5), ("detection", "search", "routes"))
+    yield Variant("quicker position beacons", scaled("gpsr_beacon_interval", 0.5), ("detection", "return", "routes"))
     yield Variant("quicker join queries", scaled("odmrp_refresh", 0.5), ("detection", "search", "routes"))
     yield Variant("longer queues", scaled("queue_delay", 2), ("congestion",))
     yield Variant("gossip recovery", {"recovery": "combined"}, ("radio",))

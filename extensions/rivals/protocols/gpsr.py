@@ -8,6 +8,9 @@ crosses another, until it reaches a node that is closer than the one at which it
 **The source learns the destination's position from an ideal location service,** exactly and at no cost, as in the
 paper's simulations. The packet keeps that position. Heights are ignored.
 
+A walk that takes its first link again has found no path, and the packet is dropped. Outdated neighbors can cause a loop
+without that link. The paper leaves those to IP's time to live; here, a walk marks a later link from time to time.
+
 The radio's report of a failed unicast removes a neighbor, and the packet takes another. Outside the simulator, an
 acknowledgement per hop stands in for that report. Each packet also carries its sender's position.
 
@@ -27,6 +30,7 @@ TIMEOUT_FACTOR = 4.5  # Beacon intervals after which a silent neighbor is lost.
 # The paper leaves these open.
 CENTIMETERS = 100  # Per meter. Whole centimeters keep the messages short.
 NUDGE = 0.4  # Centimeters by which `point_of` shifts a position.
+FIRST_MARK = 16  # Hops of a walk after which it marks another link, and again at each doubling.
 MAX_ENTRIES = 4096  # Neighbors.
 
 type Position = tuple[int, int]  # x and y, in cm
@@ -37,11 +41,17 @@ class Beacon(NamedTuple):
 
 
 class Perimeter(NamedTuple):
-    """Where a packet has entered perimeter mode."""
+    """A packet's walk around a void."""
 
-    node: int
+    node: int  # where it began
     position: Position
-    first_hop: int
+    hops: int
+    marked: tuple[int, int]  # a link that it has taken, at first the first one
+
+    def extended(self, link: tuple[int, int]) -> "Perimeter":
+        hops = self.hops + 1
+        is_due = hops >= FIRST_MARK and hops.bit_count() == 1
+        return self._replace(hops=hops, marked=link if is_due else self.marked)
 
 
 class Header(NamedTuple):
@@ -125,15 +135,16 @@ class Gpsr(UnicastStrategy):
             next_hop, walk = packet.destination, None
         elif walk is not None and sender is not None and not is_past_void(self.node, distance, walk, target):
             next_hop = next_counterclockwise(here, neighbors[sender], gabriel_neighbors(here, neighbors))
-            if (self.node, next_hop) == (walk.node, walk.first_hop):  # around the whole face
+            if (self.node, next_hop) == walk.marked:  # around the whole face
                 self.count("no_route")
                 return
+            walk = walk.extended((self.node, next_hop))
         elif abs(target - neighbors[closest]) < distance:
             next_hop, walk = closest, None
         else:
             self.count("voids")
             next_hop = next_counterclockwise(here, target, gabriel_neighbors(here, neighbors))
-            walk = Perimeter(self.node, position, next_hop)
+            walk = Perimeter(self.node, position, 1, (self.node, next_hop))
 
         on_failure = partial(self.send_failed, next_hop, packet, destination)
         self.send_packet(next_hop, packet, Header(destination, position, walk), retransmit=False, on_failure=on_failure)

@@ -167,7 +167,7 @@ def test_a_remedy_scales_the_scenarios_own_value_and_a_switch_keeps_its_strategy
 def test_every_remedy_suits_some_strategy():
     offered = set()
     suitable = set()
-    for strategy in ("subscription", "aodv", "olsr", "odmrp"):
+    for strategy in ("subscription", "aodv", "olsr", "dsdv", "gpsr", "odmrp"):
         draft = advice.Draft.read(Path("chain-5"), {"node.strategy": strategy}).with_seeds("1")
         offered |= {one.label for one in variants.candidates(draft.build().settings[0].scenario, CAUSES)}
         suitable |= {one.label for one in advice.suitable_variants(draft, set(CAUSES))}

@@ -1,11 +1,12 @@
 """GPSR's greedy and perimeter modes. Host N subscribes to `to = N`."""
 
+import math
 import random
 from itertools import permutations
 
 import pytest
 
-from roamcast.extensions.rivals.protocols.gpsr import Beacon
+from roamcast.extensions.rivals.protocols.gpsr import FIRST_MARK, Beacon, Neighbor
 from tests.node.support.strategies.baseline_world import PlacedWorld
 
 # A horseshoe. Host 0 is closer to host 6 than its only neighbor is.
@@ -59,6 +60,15 @@ def test_the_right_hand_rule_comes_back_from_a_dead_end_and_greedy_mode_resumes(
     world.run(5)
     world.send(7, to=6)
     assert world.hops() == [(7, 0), (0, 7), (7, 1), (1, 2), (2, 3), (3, 9), (9, 5), (5, 6)]
+
+
+def test_a_loop_without_the_first_link_ends():
+    world = network([(0, 0), (-90, 0), (-170, 40), (-170, -40), (500, 0)])
+    world.brokers[1].routing.note_neighbor = lambda *_: None
+    world.brokers[1].routing.heard[0] = Neighbor(complex(-20_000, 0), math.inf)  # outdated, and behind hosts 2 and 3
+    world.send(0, to=4)
+    assert [hop for hop in world.hops() if 0 in hop] == [(0, 1)]
+    assert (len(world.hops()), counted(world, "no_route")) == (FIRST_MARK + 2, 1)
 
 
 def test_a_failed_unicast_removes_the_neighbor_and_the_packet_takes_another():
