@@ -15,9 +15,9 @@ from roamcast.topologies.scenario.inputs.churn import churn
 SNAPSHOTS = 20  # Times at which the hosts' distances from their center are measured.
 
 
-def node_settings(scenario: Scenario, movement: Movement, hosts: Iterable[int]) -> dict[int, dict[str, Any]]:
+def node_settings(scenario: Scenario, hosts: Iterable[int]) -> dict[int, dict[str, Any]]:
     """Return all keys of [node] for each of these hosts, with its overrides and `derived_settings`."""
-    derived = derived_settings(scenario, movement)
+    derived = derived_settings(scenario, scenario.movement()) if _has_central_broker(scenario) else {}
     return {host: values | derived for host, values in scenario.node_settings(hosts).items()}
 
 

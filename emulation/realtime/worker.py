@@ -67,7 +67,7 @@ class _Worker:
         self._namespaces = namespaces
         self._exits = exits
         self._supervisor = supervisor
-        settings = central_broker.node_settings(plan.scenario, plan.movement, namespaces)
+        settings = central_broker.node_settings(plan.scenario, namespaces)
         self._configs = {host: NodeConfig(**values) for host, values in settings.items()}
         downtime = plan.churn.down()
         self._clients = {host: Client(plan, host, downtime) for host in namespaces}

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.central_broker import derived_settings, describe
+from roamcast.emulation.central_broker import derived_settings, describe, node_settings
 from roamcast.experiments.studies.backends import measure_scenario
 from tests.support import runs
 
@@ -70,6 +70,12 @@ def test_an_impossible_place_is_refused(tmp_path, overrides, error):
 )
 def test_a_run_names_the_central_broker_if_it_has_work(tmp_path, overrides, lines):
     assert describe(load(tmp_path, overrides)) == lines
+
+
+def test_the_settings_of_real_nodes_name_one_broker_even_if_all_are_in_one_place(tmp_path):
+    text = 'run.duration = 9\nrun.deadline = 1\nhosts.count = 3\nworkload.roam = [0]\nnode.strategy = "aodv"\n'
+    scenario = topologies.load(runs.scenario_file(tmp_path, f"{text}mobility.positions = [[0, 0], [0, 0], [0, 0]]"))
+    assert [values["central_broker"] for values in node_settings(scenario, [1, 2]).values()] == [1, 1]
 
 
 def test_other_strategies_have_no_such_settings(tmp_path):

@@ -9,6 +9,7 @@ from typing import Any
 import tomli_w
 
 from roamcast import toml_file
+from roamcast.emulation import central_broker
 from roamcast.extensions.deployment.fleet import FleetError, device_package, units, workload
 from roamcast.extensions.deployment.fleet.config import Device, Fleet
 from roamcast.extensions.deployment.fleet.device import agent, player
@@ -171,7 +172,7 @@ def _key_files(fleet: Fleet, device: Device) -> dict[str, tuple[str, Path]]:
 
 
 def _node_table(fleet: Fleet, device: Device) -> dict[str, Any]:
-    values = fleet.scenario.node_settings([device.id])[device.id]
+    values = central_broker.node_settings(fleet.scenario, [device.id])[device.id]
     del values["secret"]
     defaults = NodeConfig(**preset_defaults(values))
     return {key: value for key, value in values.items() if key == "strategy" or value != getattr(defaults, key)}

@@ -155,8 +155,8 @@ class Dsr(UnicastStrategy):
 
     def send_back(self, message: RouteReply | RouteError) -> None:
         """Pass a message to the previous node of its route, if there is one."""
-        if self.node in message.route[1:]:
-            previous = message.route[message.route.index(self.node, 1) - 1]
+        if self.node in message.route and message.route[0] != self.node:
+            previous = message.route[message.route.index(self.node) - 1]
             self.send(previous, message, retransmit=False, on_failure=partial(self.message_failed, previous))
 
     def message_failed(self, neighbor: int, failure: SendFailure) -> None:
