@@ -6,6 +6,7 @@
     ROOT/TABLE/merged-NAME-N.parquet              the rows of many runs, in place of their folders (compaction.py)
     ROOT/TABLE/all.parquet                        the same for the tables in schema.RUN_TABLES
     ROOT/_studies/NAME.json                       the runs of a study (membership.py)
+    ROOT/_overview.json                           what a query needs to know about many runs (overview.py)
     ROOT/_format                                  the version of this layout and of the tables
     ROOT/_unused/                                 the runs that a study no longer has (collection.py)
     ROOT/_staging-ID/                             the files of an analysis that has not finished (replacement.py)
@@ -48,6 +49,7 @@ SWEEP = "sweep"  # the entry of a commit marker in which a sweep notes how it ma
 DRAFTED = "drafted"  # the entry that lists a run's files by table, while some may still be in its draft
 STAGING_PREFIX = "_staging-"
 FORMAT_FILE = "_format"
+OVERVIEW_FILE = "_overview.json"
 FRAMES = "frames"  # a table with a marker of its own (captures/store.py)
 ALL_RUNS_FILE = "all.parquet"
 # Each file repeats its partition's key, so that Spark can read files of several warehouses at once. Arrow infers this
@@ -89,6 +91,7 @@ class Warehouse:
 
     def begin_update(self, tables: Iterable[str] = ()) -> None:
         """Keep other tools from reading these tables (default: all) until `end_update`. Raises OSError."""
+        (self.root / OVERVIEW_FILE).unlink(missing_ok=True)
         write_atomic(self.root / FORMAT_FILE, f"{migrations.TABLES.version}\n")
         unfinished.mark([table_folder(self.root, table) for table in set(tables or table_names([self.root]))])
 
@@ -224,7 +227,7 @@ class RunTables:
         if not sources or not migrations.is_earlier(marker):
             return schema
         first = sources[0]
-        stored = _stored_schema(first.path if isinstance(first, Slice) else first)
+        stored = stored_schema(first.path if isinstance(first, Slice) else first)
         upgraded = table_rows.upgrade(table, stored.empty_table(), marker).schema
         return pa.schema([*schema, *(field for field in upgraded if field.name not in schema.names)])
 
@@ -441,7 +444,8 @@ def _read_row_group(path: AnyPath, index: int, columns: tuple[str, ...] | None) 
         return parquet.read_row_group(index, _select(parquet.schema_arrow, columns), use_threads=False)
 
 
-def _stored_schema(path: AnyPath) -> pa.Schema:
+def stored_schema(path: AnyPath) -> pa.Schema:
+    """Return the columns of a file without `run_id`."""
     with path.open("rb") as file:
         stored = pq.read_schema(file)
     return pa.schema([field.remove_metadata() for field in stored if field.name != "run_id"])

@@ -36,6 +36,7 @@ from roamcast.util.stages import PROGRESS
 
 CONNECT_PARALLELISM = 8  # assumed, because Spark Connect does not reveal the number of cores
 CONNECT_RETRIES = 4  # about 5 s; PySpark's default is 10 minutes
+LARGE_INPUT = 32 << 20  # bytes of Parquet in one table
 MAX_MESSAGE = 500  # characters
 INTERRUPT_ON_CANCEL = "spark.job.interruptOnCancel"  # a property of the thread that starts a job
 
@@ -101,6 +102,16 @@ def parallelism(spark: SparkSession) -> int:
     if is_connect(spark):
         return int(spark.conf.get("spark.default.parallelism", None) or CONNECT_PARALLELISM)
     return spark.sparkContext.defaultParallelism
+
+
+def prepare_for_input(spark: SparkSession, size: int) -> None:
+    """Turn on adaptive execution and code generation if Roamcast's local Spark is to read a table of many bytes.
+
+    They stay on for the rest of the session, because Spark plans a DataFrame only when the caller uses it.
+    """
+    if size >= LARGE_INPUT and spark.conf.get(launch.IS_TUNED, None):
+        for key in launch.FOR_LARGE_INPUTS:
+            spark.conf.set(key, "true")
 
 
 def _current_session() -> SparkSession | None:

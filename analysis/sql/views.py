@@ -15,9 +15,10 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, runs_table
 from roamcast.analysis.io.comments import RUN_ID_COMMENT, format_comment, metric_comment, table_comments
 from roamcast.analysis.io.filesystem import AnyPath
+from roamcast.analysis.io.overview import StoredRuns
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import common_schema, is_record_kind
-from roamcast.analysis.spark.parquet import from_arrow, read_parquet
+from roamcast.analysis.spark.parquet import from_arrow, read_folder, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES, VIEWS
 from roamcast.migrations.tables import is_earlier
@@ -42,15 +43,19 @@ _BUILT_IN_PYTHON = {
     },
 }
 _COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'[^']*'", re.DOTALL)
+type Runs = Sequence[catalog.RunSummary] | StoredRuns
 
 
 class Views:
-    """Builds each DataFrame when it is first needed, because that lists the files of every run."""
+    """Builds each DataFrame when it is first needed, because that lists the files of every run.
 
-    def __init__(self, spark: SparkSession, runs: Sequence[catalog.RunSummary], custom: Mapping[str, str] = {}) -> None:
+    For `StoredRuns`, Spark reads the tables' folders as they are, and the driver learns nothing about single runs.
+    """
+
+    def __init__(self, spark: SparkSession, runs: Runs, custom: Mapping[str, str] = {}) -> None:
         self.spark = spark
         self._runs = runs
-        self._stored = catalog.table_names(runs)
+        self._stored = catalog.table_names([] if isinstance(runs, StoredRuns) else runs)
         self._frames: dict[str, DataFrame] = {}
         self._custom = {name.lower(): query for name, query in custom.items()}
         self._has_comments = False  # they add a step to each plan, so only DESCRIBE gets them
@@ -130,28 +135,45 @@ class Views:
             return self.replace(others).sql(self._custom[name])
         if name in VIEWS:
             return self.sql(VIEWS[name])
-        if name in RUN_TABLES:
-            return from_arrow(self.spark, runs_table.build(name, self._runs))
-        if name == "bins":
-            from roamcast.analysis.metrics.bins import bins_table
+        if isinstance(self._runs, StoredRuns) and self._runs.is_unchanged():
+            return self._build_from_folders(name, self._runs)
+        return self._build_from_runs(name, list(self._runs))
 
-            edges = [edge for run in self._runs for edge in run.keys["run.window"]]
-            return from_arrow(self.spark, bins_table(min(edges), max(edges)))
+    def _build_from_folders(self, name: str, runs: StoredRuns) -> DataFrame:
+        warehouse, overview = runs.warehouse, runs.overview
+        if name == "bins":
+            return self._bins(overview.span)
+        needs_directories = name in CAPTURE_VIEWS or (name in self._stored and is_record_kind(name))
+        if needs_directories and overview.without_records:
+            if example := catalog.read_run(warehouse.partition(overview.without_records)):
+                self._build_from_runs(name, [example])  # raises the error for such a run
+        if name in self._stored:
+            return read_folder(self.spark, warehouse, name)
+        return self._build_from_runs(name, list(runs) if name in CAPTURE_VIEWS else [])
+
+    def _build_from_runs(self, name: str, runs: Sequence[catalog.RunSummary]) -> DataFrame:
+        if name in RUN_TABLES:
+            return from_arrow(self.spark, runs_table.build(name, runs))
+        if name == "bins":
+            return self._bins([edge for run in runs for edge in run.keys["run.window"]])
         if name in CAPTURE_VIEWS:
             from roamcast.analysis.spark import capture_views
 
-            folders = {
-                run.run_id: str(run.path.resolve()) for run in self._runs if run.path and _has_captures(run.path)
-            }
-            for run in self._runs:
+            folders = {run.run_id: str(run.path.resolve()) for run in runs if run.path and _has_captures(run.path)}
+            for run in runs:
                 if run.run_id not in folders:
                     remedy = 'repeat its sweep with `keep="captures"`, or select other runs with `where=`'
                     raise AnalysisError(f"{name}: a run has no captures ({run}); {remedy}")
             return capture_views.view(self.spark, name, folders)
         if name in self._stored:
-            earlier = [run.tables for run in self._runs if run.tables and is_earlier(run.marker)]
-            return read_parquet(self.spark, catalog.partitions(self._runs, name), name, common_schema(earlier, name))
+            earlier = [run.tables for run in runs if run.tables and is_earlier(run.marker)]
+            return read_parquet(self.spark, catalog.partitions(runs, name), name, common_schema(earlier, name))
         raise AnalysisError(f"{name}: no such table; give a kind of record, or one of {', '.join(NAMES)}")
+
+    def _bins(self, window_edges: Sequence[float]) -> DataFrame:
+        from roamcast.analysis.metrics.bins import bins_table
+
+        return from_arrow(self.spark, bins_table(min(window_edges), max(window_edges)))
 
 
 def _has_captures(folder: AnyPath) -> bool:
