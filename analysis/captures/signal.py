@@ -7,7 +7,7 @@ So each split takes two steps, both in batches:
 1. `stage_split` reads the frames into the staging folder, and returns the transmitters that it has identified.
 2. `write_split` names the remaining senders by the `known_senders` of the earlier splits, and writes a file of rows.
 
-`summarize` combines the results. `write_signals` does all this in one process, and spark/distributed.py in tasks.
+`summarize` combines the results. pipeline/plan.py calls these steps.
 """
 
 import math
@@ -76,17 +76,6 @@ class SignalResult(NamedTuple):
     signals: Signals | None
     fades: Fades | None
     warnings: list[Diagnostic]
-
-
-def write_signals(run: Run, movement: mobility.Movement | None, tables: RunTables) -> SignalResult:
-    """Write the table `signals` of a run in this process. Raises OSError."""
-    splits = find_splits(run)
-    staged = [stage_split(split, tables, part) for part, split in enumerate(splits)]
-    written = [
-        write_split(run, movement, int(splits[part].capture), known, tables, part)
-        for part, known in enumerate(known_senders(splits, staged))
-    ]
-    return summarize(run, splits, staged, written)
 
 
 def find_splits(run: Run) -> list[CaptureSplit]:

@@ -1,12 +1,16 @@
-"""Accounts for every wait of a run, and completes the table `outcomes`. All times are in s."""
+"""Accounts for every wait of a run, and completes the table `outcomes`. All times are in s.
 
-from collections.abc import Mapping, Sequence
+Flows are independent of each other, so `cut_flows` may get them in any groups.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from roamcast.analysis.definitions.reasons import SUBSCRIBER_DOWN
 from roamcast.analysis.delivery.outcomes import Flow, Sequel
@@ -14,12 +18,13 @@ from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.disruptions.broken_routes import RouteFinder
 from roamcast.analysis.disruptions.circumstances import add_circumstances
 from roamcast.analysis.disruptions.episodes import Episode
-from roamcast.analysis.disruptions.pieces import Piece, add_interruptions, cut
+from roamcast.analysis.disruptions.pieces import FLOW, Piece, add_interruptions, cut
 from roamcast.analysis.disruptions.sums import wait_table
 from roamcast.analysis.disruptions.waits import Wait, find_waits
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.network.intervals import Intervals
 
+ROWS_PER_FILE = 1 << 32  # The rows in file N of `outcomes` are numbered from N times this.
 IN_FLIGHT = 1.0  # An episode that begins this long after an event was due can still catch it.
 
 
@@ -32,39 +37,85 @@ class Account(NamedTuple):
     resolutions: np.ndarray  # of all flows
 
 
-def build_account(
+class CutWaits(NamedTuple):
+    """The waits of some flows. They refer to episodes by provisional names, so that they can leave their process."""
+
+    pieces: list[Piece]  # without their episodes
+    names: list[str | None]  # of each piece's episode
+    routes: dict[str, Episode]  # the broken routes that these waits have met, by name
+    resolutions: np.ndarray
+
+
+class Decisions(NamedTuple):
+    """What `complete_outcomes` needs of some CutWaits."""
+
+    pieces: pd.DataFrame  # by `row`, the decisive piece's `part`, `held_up`, and name of its `disruption`
+    routes: dict[str, Episode]
+
+
+def cut_flows(
     outcomes: pa.Table,
     sequels: Mapping[Flow, Sequel],
+    least_delay: float,
     state: NetworkState,
     spans: Intervals,
-    ended: float,
     cuts: Sequence[Episode] = (),
     finder: RouteFinder | None = None,
-) -> Account:
-    """Cut the waits among a whole run's `outcomes`. Without a `finder`, only the interruptions are whole.
+) -> CutWaits:
+    """Cut the waits of some flows. Without a `finder`, only the interruptions are whole. Raises OSError.
 
-    `cuts` are the episodes of the replay, and `ended` is the end of the run. Raises OSError.
+    The first three arguments are as for `find_waits`, and `cuts` are the episodes of the replay.
     """
     radio_known = state.config.radio_known
-    waits, resolutions = find_waits(outcomes, sequels, state.config)
+    waits, resolutions = find_waits(outcomes, sequels, least_delay, state.config)
     if finder is None:
         waits = [wait for wait in waits if wait.is_avoidable]
     add_circumstances(waits, cuts, spans.contacts if radio_known else None, spans.uptime, state.roaming_clients)
-    routes = []
+    routes = {}
     if finder:
         for wait in waits:
             wait.episode = _first_episode(wait, finder.in_flight)
-        routes = finder.explain(waits)
-    episodes = sorted([*cuts, *routes], key=attrgetter("broke"))
-    for number, episode in enumerate(episodes):
-        episode.id = f"disruption-{number}"
+        routes = {f"route {one.broke!r} {one.host} {one.peer}": one for one in finder.explain(waits)}
 
     pieces = []
     for wait in sorted(waits, key=attrgetter("published", "source")):  # as the forest is quickest
         pieces += cut(wait, state.evidence, radio_known)
-    pieces.sort(key=attrgetter("wait.flow"))
-    add_interruptions(pieces, sorted(spans.contacts["down"].tolist()), ended)
-    return Account(wait_table(pieces, radio_known), pieces, episodes, resolutions)
+        wait.episode, wait.circumstances = None, []
+    name_of: dict[Episode | None, str] = {episode: name for name, episode in _by_name(cuts, [routes]).items()}
+    names = [name_of.get(piece.episode) for piece in pieces]
+    for piece in pieces:
+        piece.episode = None
+    return CutWaits(pieces, names, routes, resolutions)
+
+
+def build_account(
+    parts: Sequence[CutWaits], cuts: Sequence[Episode], contacts: pd.DataFrame, ended: float, radio_known: bool
+) -> Account:
+    """Combine the waits of all flows, and give the episodes their ids. `ended` is the end of the run."""
+    episodes = _by_name(cuts, [part.routes for part in parts])
+    for name, episode_id in _ids(episodes).items():
+        episodes[name].id = episode_id
+    pieces = []
+    for part in parts:
+        for piece, episode_name in zip(part.pieces, part.names, strict=True):
+            piece.episode = episodes[episode_name] if episode_name else None
+        pieces += part.pieces
+    pieces.sort(key=FLOW)
+    add_interruptions(pieces, sorted(contacts["down"].tolist()), ended)
+    resolutions = np.sort(np.concatenate([np.zeros(0), *(part.resolutions for part in parts)]))
+    return Account(wait_table(pieces, radio_known), pieces, list(episodes.values()), resolutions)
+
+
+def _by_name(cuts: Sequence[Episode], routes: Sequence[Mapping[str, Episode]]) -> dict[str, Episode]:
+    """Return each episode once, in order of time."""
+    all_routes = {name: episode for some in routes for name, episode in some.items()}
+    named = [(f"cut {number}", episode) for number, episode in enumerate(cuts)]
+    named += sorted(all_routes.items(), key=lambda item: (item[1].broke, item[1].host, item[1].peer))
+    return dict(sorted(named, key=lambda item: item[1].broke))
+
+
+def _ids(names: Iterable[str]) -> dict[str, str]:
+    return {name: f"disruption-{number}" for number, name in enumerate(names)}
 
 
 def _first_episode(wait: Wait, in_flight: float) -> Episode | None:
@@ -77,20 +128,29 @@ def _first_episode(wait: Wait, in_flight: float) -> Episode | None:
     return next((one.episode for one in when_due + just_before + soon_after if one.episode), None)
 
 
-def complete_outcomes(waits: pd.DataFrame, tables: RunTables) -> None:
-    """Write the files of `outcomes` again, with the columns of each pair's decisive piece. Raises OSError."""
-    if waits.empty:
+def decisions(waits: CutWaits) -> Decisions:
+    """Return the decisive piece of each wait."""
+    rows = [
+        (piece.wait.row, name, piece.cause, piece.wait.held_up)
+        for piece, name in zip(waits.pieces, waits.names, strict=True)
+        if piece.decisive
+    ]
+    pieces = pd.DataFrame(rows, columns=["row", "disruption", "part", "held_up"])
+    return Decisions(pieces.set_index("row"), waits.routes)
+
+
+def complete_outcomes(parts: Sequence[Decisions], cuts: Sequence[Episode], tables: RunTables, file: int) -> None:
+    """Write a file of `outcomes` again, with the columns of each pair's decisive piece. Raises OSError."""
+    first = file * ROWS_PER_FILE
+    own = [part.pieces[part.pieces.index // ROWS_PER_FILE == file] for part in parts]
+    if not any(map(len, own)):
         return
-    decisive = waits[waits["decisive"]].set_index("row").rename(columns={"cause": "part"})
-    first = 0
-    for path in tables.files("outcomes"):
-        batches = list(read_batches(path))
-        if not batches:
-            continue
-        outcomes = pa.concat_tables(batches)
-        rows = decisive[["disruption", "part", "held_up"]].reindex(range(first, first + len(outcomes)))
-        for name, values in rows.items():
-            column = pa.array(values, outcomes[name].type, from_pandas=True)
-            outcomes = outcomes.set_column(outcomes.column_names.index(name), name, column)
-        tables.write("outcomes", outcomes, part=int(path.stem.removeprefix("part-")))
-        first += len(outcomes)
+    outcomes = pa.concat_tables(read_batches(tables.file("outcomes", file)))
+    rows = pd.concat([pieces for pieces in own if len(pieces)])
+    rows["disruption"] = rows["disruption"].map(_ids(_by_name(cuts, [part.routes for part in parts])))
+    positions = pa.array(rows.index.get_indexer(range(first, first + len(outcomes))))
+    positions = pc.if_else(pc.less(positions, 0), None, positions)
+    for name, values in rows.items():
+        column = pa.array(values.astype(object), outcomes[name].type, from_pandas=True).take(positions)
+        outcomes = outcomes.set_column(outcomes.column_names.index(name), name, column)
+    tables.write("outcomes", outcomes, part=file)

@@ -13,6 +13,7 @@ from roamcast.analysis.delivery.evidence import Evidence
 from roamcast.analysis.disruptions.episodes import Episode, Span
 from roamcast.analysis.disruptions.waits import Circumstance, Wait
 
+FLOW = attrgetter("wait.source", "wait.node", "wait.client")  # of a piece
 _SAMENESS = attrgetter("cause", "episode", "avoidable", "path")  # Neighbors that agree in these are one piece.
 
 
@@ -153,7 +154,7 @@ def add_interruptions(pieces: Sequence[Piece], breaks: Sequence[float], ended: f
     `breaks` are the ascending times at which radio contacts ended, and `ended` is the end of the run.
     """
     interruptions: list[list[Piece]] = []
-    for _, own in groupby(pieces, attrgetter("wait.flow")):
+    for _, own in groupby(pieces, FLOW):
         stopped_until = -math.inf
         for piece in sorted(own, key=attrgetter("began")):
             if piece.path is None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
+import pandas as pd
 import pyarrow as pa
 
 from roamcast.analysis.definitions.reasons import HELD_UP, is_decided
@@ -18,8 +19,6 @@ from roamcast.analysis.disruptions.episodes import Episode, Span
 from roamcast.analysis.network.intervals import iter_rows
 
 if TYPE_CHECKING:
-    import pandas as pd
-
     from roamcast.analysis.io.run import MeasurementConfig
 
 COLUMNS = [
@@ -42,7 +41,7 @@ class Wait:
     """A pair that was lost or held up. The fields without a comment are columns of `outcomes`."""
 
     row: int  # in the outcomes
-    flow: int
+    flow: int  # among those that were searched together
     stretch: int  # The waits of a flow that overlap have the same, because they share their circumstances.
     event: str
     source: int
@@ -71,16 +70,36 @@ class Wait:
     circumstances: list[Circumstance] = field(default_factory=list)  # from the publication until `ended`
 
 
+def numbered(outcomes: pa.Table, first_row: int = 0) -> pa.Table:
+    """Return the COLUMNS of some outcomes, and the number of each `row`."""
+    return outcomes.select(COLUMNS).append_column("row", pa.array(first_row + np.arange(len(outcomes))))
+
+
+def flow_hashes(outcomes: pa.Table) -> np.ndarray:
+    """Return a number that is the same for all pairs of a flow."""
+    ends = outcomes["source"].to_numpy() * 1_000_003 + outcomes["node"].to_numpy()
+    return np.asarray(pd.util.hash_array(ends))
+
+
+def least_delay(outcomes: pa.Table) -> float:
+    """Return the least time that any of these pairs took beyond its bound, or inf."""
+    pairs = outcomes.select(["local", "detail", "published", "bound", "latency"]).filter(is_decided())
+    least = _beyond_bound(pairs.drop_columns("detail").to_pandas()).min()
+    return math.inf if math.isnan(least) else float(least)
+
+
 def find_waits(
-    outcomes: pa.Table, sequels: Mapping[Flow, Sequel], config: MeasurementConfig
+    outcomes: pa.Table, sequels: Mapping[Flow, Sequel], least_of_run: float, config: MeasurementConfig
 ) -> tuple[list[Wait], np.ndarray]:
-    """Return the waits among a run's `outcomes`, by flow and publication, and the `resolution` of every flow."""
-    numbered = outcomes.select(COLUMNS).append_column("row", pa.array(np.arange(len(outcomes))))
-    pairs = numbered.filter(is_decided()).to_pandas(strings_to_categorical=True)
+    """Return the waits by flow and publication, and the `resolution` of every flow.
+
+    `outcomes` are `numbered`, and have all pairs of their flows. `least_of_run` is the `least_delay` of all flows.
+    """
+    pairs = outcomes.filter(is_decided()).to_pandas(strings_to_categorical=True)
     pairs["client"] = pairs["client"].astype(str)  # Categories are numbered in the order of the rows.
     pairs["flow"] = pairs.groupby(["source", "node", "client"]).ngroup()
     pairs = pairs.sort_values(["flow", "published", "delivered"], ignore_index=True)
-    _add_delays(pairs, config.radio_known)
+    _add_delays(pairs, least_of_run, config.radio_known)
     has_waited = ~pairs["in_time"] | pairs["held_up"].notna()
     pairs["last_served"] = pairs["published"].mask(has_waited, -math.inf).groupby(pairs["flow"]).cummax()
     pairs["last_event"] = pairs["event"].mask(has_waited).groupby(pairs["flow"]).ffill()
@@ -98,13 +117,17 @@ def find_waits(
     return waits, pairs.drop_duplicates("flow")["resolution"].to_numpy()
 
 
-def _add_delays(pairs: pd.DataFrame, radio_known: bool) -> None:
+def _beyond_bound(pairs: pd.DataFrame) -> pd.Series:
+    without_path = pairs["bound"].fillna(pairs["published"]) - pairs["published"]
+    return (pairs["latency"] - without_path).clip(lower=0)
+
+
+def _add_delays(pairs: pd.DataFrame, least_of_run: float, radio_known: bool) -> None:
     pairs["due"] = pairs["bound"].fillna(pairs["published"])
-    without_path = pairs["due"] - pairs["published"]
-    beyond_bound = (pairs["latency"] - without_path).clip(lower=0)
+    beyond_bound = _beyond_bound(pairs)
     flows = beyond_bound.groupby(pairs["flow"])
     # A flow's only delivery cannot be its own yardstick.
-    least = flows.transform("min").where(flows.transform("count") > 1, beyond_bound.min())
+    least = flows.transform("min").where(flows.transform("count") > 1, least_of_run)
     delay = (pairs["latency"] - least).round(6)
     pairs["held_up"] = delay.where(delay > HELD_UP)
     is_within_bound = pairs["bound"].notna() | (not radio_known)

@@ -68,6 +68,19 @@ class WindowSums:
         else:
             self.counts[kind] += int(in_window(records["t"].to_numpy(), self._window).sum())
 
+    def follow(self, records: pa.Table) -> None:
+        """Note the `t` and `node` of records that precede those to be added, but count in other sums."""
+        self._reported.update(zip(records["node"].to_pylist(), records["t"].to_pylist(), strict=True))
+
+    def update(self, other: WindowSums) -> None:
+        """Add the sums of other records."""
+        _add_numbers(self.totals, other.totals)
+        _add_numbers(self.counters, other.counters)
+        self.counts.update(other.counts)
+        for own, theirs in ((self.sent, other.sent), (self.dropped, other.dropped)):
+            for name, fields in theirs.items():
+                _add_numbers(own[name], fields)
+
     def _shares(self, records: pa.Table, interval: float) -> np.ndarray:
         """Return the share of each record's time that lies in the window."""
         start, end = self._window
@@ -80,6 +93,11 @@ class WindowSums:
             else:  # a node that stops reports again in the same instant
                 shares.append(float(in_window(t, self._window)))
         return np.array(shares)
+
+
+def _add_numbers(sums: dict[str, float], summands: dict[str, float]) -> None:
+    for name, value in summands.items():
+        sums[name] = sums.get(name, 0.0) + value
 
 
 def _add_fields(sums: dict[str, float], records: pa.Table, shares: np.ndarray) -> None:

@@ -103,18 +103,17 @@ def sample_shape(
     uptime: pd.DataFrame,
     contacts: pd.DataFrame,
     links: pd.DataFrame,
-    end: float,
+    times: np.ndarray,
     hosts: int,
     suspensions: pd.DataFrame | None = None,
 ) -> pd.DataFrame:
-    """Sample the network every second until `end` (s), but at most MAX_SAMPLES times. Host ids are below `hosts`.
+    """Sample the network at these `times` (s). Host ids are below `hosts`.
 
     Columns: `t`, `hosts` that were up, radio `partitions` and tree `fragments` (single hosts count), `cycles` (links
     beyond those of a forest), `radio_pairs` (of hosts connected by radio) and `tree_pairs` (those also in one tree).
     During its `suspensions` (modes.py), a host is in no fragment or pair.
     """
     rows = []
-    times = _sample_times(end)
     for offset in range(0, len(times), SAMPLES_PER_BATCH):
         batch = times[offset : offset + SAMPLES_PER_BATCH]
         running = np.zeros((len(batch), hosts), dtype=bool)
@@ -133,14 +132,16 @@ def sample_shape(
             tree = fragments[index, on_tree[index]].tolist()
             pairs = _equal_pairs(radio), _equal_pairs(zip(radio, tree, strict=True))
             rows.append((t, int(up.sum()), len(set(partitions[index, up].tolist())), len(set(tree)), cycles, *pairs))
-    return pd.DataFrame(rows, columns=["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"])
+    counts = ["hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"]
+    return pd.DataFrame(rows, columns=["t", *counts]).astype({"t": float, **dict.fromkeys(counts, int)})
 
 
 def _equal_pairs(labels: Iterable[object]) -> int:
     return sum(math.comb(size, 2) for size in Counter(labels).values())
 
 
-def _sample_times(end: float) -> np.ndarray:
+def sample_times(end: float) -> np.ndarray:
+    """Return a time in every second until `end` (s), but at most MAX_SAMPLES."""
     if end <= MAX_SAMPLES:
         return np.arange(0.5, end)
     # Long equal steps would alias with a trace's time slots, so the golden ratio shifts each sample within its step.

@@ -1,25 +1,22 @@
 """Analyse one run in the current process, and commit the result to a warehouse."""
 
 import math
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
 import pyarrow as pa
 
-from roamcast.analysis.captures.signal import write_signals
-from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.errors import file_errors
-from roamcast.analysis.io import catalog, ingest, replacement, runs_table, splits, warehouse
+from roamcast.analysis.io import catalog, replacement, runs_table, warehouse
 from roamcast.analysis.io.filesystem import PathLike
 from roamcast.analysis.io.provenance import as_written, input_files, provenance, user_scenario
 from roamcast.analysis.io.run import Run, read
 from roamcast.analysis.io.schema import RUN_TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
-from roamcast.analysis.network import uptime
 from roamcast.analysis.network.timeline import mark_times
-from roamcast.analysis.pipeline import stages
+from roamcast.analysis.pipeline import plan
+from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.analysis.report.text import Summary
 from roamcast.migrations import tables as migrations
 
@@ -44,30 +41,12 @@ def analyse_run(
         tables = tables or warehouse.run_tables(run)
         inputs = warehouse.input_fingerprint(run)
         with replacement.drafting(tables) as draft:
-            result = _run_stages(run, draft)
+            result = plan.execute(InProcess(), run, draft, lambda result: result)
             names = {"study": study, "setting": setting}
             outputs = complete_draft(result, inputs, **names, keep_records=keep_records, report=report)
             replacement.commit(run, tables, outputs, superseded)
     result.tables = tables
     return result
-
-
-def _run_stages(run: Run, tables: RunTables) -> RunResult:
-    partitions = splits.partition_files(run.logs, upgrade=run.upgrade)
-    max_gap = uptime.max_report_gap(run)
-    summaries = [ingest.parse_splits(files, tables, part, max_gap) for part, files in enumerate(partitions)]
-    network = stages.build_network(run, ingest.merge_partitions(partitions, summaries, tables, max_gap), tables)
-
-    bucket_count = stages.count_buckets(network.ingest)
-    event_files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
-    buckets = defaultdict(list)
-    for kind, path in event_files:
-        for bucket, records in stages.bucket_records(kind, path, bucket_count):
-            buckets[bucket].append((kind, records))
-    evaluated = [stages.evaluate_bucket(network, bucket, buckets.pop(bucket), tables) for bucket in sorted(buckets)]
-
-    signals = write_signals(network.run, network.movement, tables)
-    return stages.build_result(network, evaluated, signals, tables)
 
 
 def complete_draft(

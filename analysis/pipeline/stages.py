@@ -1,15 +1,10 @@
 """The stages of one run's analysis, after its records have been parsed (io/ingest.py).
 
-1. `build_network` derives the intervals of hosts, links and subscriptions.
-2. `bucket_records` assigns the records that name an event to buckets, by a hash of the event. On Spark, a shuffle does.
-3. `evaluate_bucket` finds the outcomes of one bucket's events.
-4. `build_result` combines the buckets and the signals (captures/signal.py), and adds the per-run measurements.
-
-The stages connect the kernels to the warehouse. driver.py calls them in one process, and spark/distributed.py in tasks.
+The stages connect the kernels to the warehouse. plan.py has their order, and divides them among tasks.
 """
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -22,10 +17,10 @@ from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.delivery import ordering, unrecorded
 from roamcast.analysis.delivery.attributes import attribute_table
 from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
-from roamcast.analysis.delivery.outcomes import EventTotals, evaluate_events
+from roamcast.analysis.delivery.outcomes import EventTotals, Flow, Sequel, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
 from roamcast.analysis.disruptions import routes, sums, waits
-from roamcast.analysis.disruptions.account import IN_FLIGHT, Account, build_account, complete_outcomes
+from roamcast.analysis.disruptions.account import IN_FLIGHT, ROWS_PER_FILE, Account, CutWaits, build_account, cut_flows
 from roamcast.analysis.disruptions.broken_routes import RouteFinder
 from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
@@ -39,7 +34,7 @@ from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.metrics import aggregate, energy, overhead, recovery
 from roamcast.analysis.metrics.collect import run_metrics
 from roamcast.analysis.metrics.result import RunResult
-from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
+from roamcast.analysis.metrics.window import WindowSums
 from roamcast.analysis.network import modes, positions, roaming, tree, uptime
 from roamcast.analysis.network.hosts import host_table
 from roamcast.analysis.network.intervals import Intervals, build_intervals, with_early_requests
@@ -65,13 +60,13 @@ class Network(NamedTuple):
     truncated: pd.DataFrame  # incarnations without a recorded end
     end: float  # s; the later of the run's end and its last record
     host_count: int  # the highest id + 1
+    roaming_clients: set[int]
     non_brokers: set[int]  # roaming clients, and hosts without a node
     attachments: pd.DataFrame | None  # of roaming clients
     outsiders: Outsiders
     audit: recovery_time.Audit
     movement: mobility.Movement | None
     state: NetworkState
-    disruptions: list[Episode]
     unknown_since: dict[int, float]  # uptime.unknown_since
 
 
@@ -80,10 +75,21 @@ class BucketResult(NamedTuple):
 
     totals: EventTotals
     counts: dict[str, pa.Table]
+    pairs: int
+    least_delay: float  # s; see `waits.least_delay`
 
 
-def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network:
-    """Derive the network's history, and write the tables of intervals and positions."""
+class Background(NamedTuple):
+    """What follows from the records without the outcomes."""
+
+    episodes: list[Episode]
+    order: ordering.Order | None
+    shapes: Sequence[pd.DataFrame]  # `sample_shape` of each period
+    sums: Sequence[WindowSums]  # `sum_window` of each file
+
+
+def build_network(run: Run, ingest: RecordSummary) -> Network:
+    """Derive the intervals of hosts, links and subscriptions, and index them. All other stages wait for this one."""
     run = with_end(run, ingest.last)
     records = ingest.tables
     end = max(run.ended, ingest.last)
@@ -94,11 +100,6 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     if run.world != "field" and not run.is_imported:
         spans = with_early_requests(spans, records, run.scenario.get("workload", {}))
     unknown = uptime.unknown_since(run, ingest, truncated)
-    lives = uptime.with_causes(uptime.known_uptime(spans.uptime, unknown), records, run.ended)
-    tables.write("hosts", host_table(run))
-    tables.write("uptime", mark_intervals(lives.head(0) if "uptime" in run.unmeasured else lives, run.window))
-    for name in ("radio_links", "contacts", "tree_links"):
-        tables.write(name, mark_intervals(getattr(spans, name), run.window))
 
     last_radio = int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))
     host_count = 1 + max([*run.hosts, *ingest.nodes, last_radio])
@@ -111,16 +112,66 @@ def build_network(run: Run, ingest: RecordSummary, tables: RunTables) -> Network
     state = build_state(
         run, ingest, spans, truncated, host_count, attachments, end, outside, audit.missing_routes, movement
     )
-    if state.trajectories:
-        places = positions.sample_positions(state.trajectories, run.ended)
-    else:
-        places = positions.recorded_positions(records["position"])
-    tables.write("positions", mark_times(places, run.window))
-    episodes = run_episodes(run, records, spans, attachments, {*run.roaming, *roaming_clients}, outside)
+    clients = {*run.roaming, *roaming_clients}
     return Network(
-        run, ingest, spans, truncated, end, host_count, non_brokers, attachments, outside, audit, movement, state,
-        episodes, unknown,
+        run, ingest, spans, truncated, end, host_count, clients, non_brokers, attachments, outside, audit, movement,
+        state, unknown,
     )  # fmt: skip
+
+
+def write_intervals(network: Network, tables: RunTables) -> None:
+    """Write the tables of the hosts, their uptimes and their links."""
+    run, spans = network.run, network.intervals
+    tables.write("hosts", host_table(run))
+    known = uptime.known_uptime(spans.uptime, network.unknown_since)
+    lives = uptime.with_causes(known, network.ingest.tables, run.ended)
+    tables.write("uptime", mark_intervals(lives.head(0) if "uptime" in run.unmeasured else lives, run.window))
+    for name in ("radio_links", "contacts", "tree_links"):
+        tables.write(name, mark_intervals(getattr(spans, name), run.window))
+
+
+def write_positions(network: Network, tables: RunTables) -> None:
+    """Write the table `positions`."""
+    if network.state.trajectories:
+        places = positions.sample_positions(network.state.trajectories, network.run.ended)
+    else:
+        places = positions.recorded_positions(network.ingest.tables["position"])
+    tables.write("positions", mark_times(places, network.run.window))
+
+
+def find_episodes(network: Network) -> list[Episode]:
+    """Replay the links. This is one pass, because each gap depends on all earlier ones that are still open."""
+    records, clients = network.ingest.tables, network.roaming_clients
+    return run_episodes(network.run, records, network.intervals, network.attachments, clients, network.outsiders)
+
+
+def sample_shape(network: Network, period: int, periods: int) -> pd.DataFrame:
+    """Return `tree.sample_shape` of the brokers, in one of several equal periods of the run."""
+    spans = network.intervals
+    contacts = without_hosts(spans.contacts, network.non_brokers)
+    times = np.array_split(tree.sample_times(network.run.ended), periods)[period]
+    suspended = modes.suspensions(network.ingest.tables, spans.uptime)
+    return tree.sample_shape(_broker_uptime(network), contacts, spans.tree_links, times, network.host_count, suspended)
+
+
+def check_order(run: Run, tables: RunTables) -> ordering.Order | None:
+    """Check the order of the deliveries, if the scenario asks for one."""
+    if run.order is None:
+        return None
+    history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
+    return ordering.check(run.order, ordering.steps(history))
+
+
+def sum_window(run: Run, tables: RunTables, kind: str, file: int) -> WindowSums:
+    """Read back one file of summed records, because the window of a killed run is unknown until all are parsed."""
+    window_sums = _no_sums(run)
+    *earlier, path = tables.files(kind)[: file + 1]
+    for previous in earlier[-1:]:  # A node's records may begin there.
+        for batch in read_batches(previous, ["t", "node"]):
+            window_sums.follow(batch)
+    for batch in read_batches(path):
+        window_sums.add(kind, batch)
+    return window_sums
 
 
 def count_buckets(ingest: RecordSummary, bucket_records: int = BUCKET_RECORDS) -> int:
@@ -145,47 +196,72 @@ def evaluate_bucket(
     results = evaluate_events(network.state, records)
     tables.write("outcomes", results.outcomes, part=bucket)
     tables.write("attributes", attribute_table(records, results.outcomes), part=bucket)
-    return BucketResult(results.totals, aggregate.partial_counts(results.outcomes, network.run.window))
+    counts = aggregate.partial_counts(results.outcomes, network.run.window)
+    return BucketResult(results.totals, counts, len(results.outcomes), waits.least_delay(results.outcomes))
+
+
+def bucket_pairs(tables: RunTables, part: int, buckets: int) -> Iterator[tuple[int, pa.Table]]:
+    """Yield the pairs in a file of `outcomes` in batches, each with the number of the bucket of its flows."""
+    first_row = part * ROWS_PER_FILE
+    for batch in read_batches(tables.file("outcomes", part), waits.COLUMNS):
+        pairs = waits.numbered(batch, first_row)
+        first_row += len(pairs)
+        assigned = waits.flow_hashes(pairs) % buckets
+        for bucket in np.unique(assigned).tolist():
+            yield bucket, pairs.filter(assigned == bucket)
+
+
+@paused_gc()
+def cut_waits(
+    network: Network,
+    episodes: Sequence[Episode],
+    pairs: pa.Table,
+    sequels: Mapping[Flow, Sequel],
+    least_delay: float,
+    tables: RunTables,
+) -> CutWaits:
+    """Cut the waits of some flows, given all their `pairs` from `bucket_pairs`."""
+    spans = _account_intervals(network)
+    in_flight = IN_FLIGHT * network.run.scenario.get("node", {}).get("time_scale", 1.0)
+    finder = RouteFinder(episodes, spans.contacts, network.state, _off_tree(network), in_flight, tables)
+    return cut_flows(pairs, sequels, least_delay, network.state, spans, episodes, finder)
 
 
 def build_result(
-    network: Network, buckets: Sequence[BucketResult], signals: SignalResult, tables: RunTables
+    network: Network,
+    history: Background,
+    totals: EventTotals,
+    breakdown: aggregate.Breakdown,
+    cut: Sequence[CutWaits],
+    signals: SignalResult,
+    tables: RunTables,
 ) -> RunResult:
-    """Combine the results of all buckets, and measure the tree, the overhead and the order of deliveries."""
+    """Combine the results of all other stages, and compute the disruptions, the metrics and the warnings."""
     run = network.run
     ingest = network.ingest
     spans = network.intervals
     records = network.ingest.tables
-    buckets = buckets or [evaluate_bucket(network, 0, [], tables)]
-    totals = EventTotals.merge([bucket.totals for bucket in buckets])
-    window_sums = _sum_window(run, ingest, tables)
-    broker_uptime = spans.uptime[~spans.uptime["node"].isin(network.non_brokers)]
-    broker_contacts = without_hosts(spans.contacts, network.non_brokers)
+    window_sums = _no_sums(run)
+    for of_file in history.sums:
+        window_sums.update(of_file)
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
-    order = None
-    if run.order is not None:
-        history = {kind: tables.read(kind, ordering.FIELDS) for kind in ordering.KINDS}
-        order = ordering.check(run.order, ordering.steps(history))
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     write_part_tables(tables, run.window)
-    suspended = modes.suspensions(records, spans.uptime)
-    off_tree = modes.BroadcastTimes(broker_uptime if run.mesh_routing else suspended)
-    account = _account(network, totals, off_tree, tables)
-    disruptions, moves, activities = _disruptions(network, account, totals, off_tree, tables)
+    account = build_account(cut, history.episodes, _account_intervals(network).contacts, run.ended, run.radio_known)
+    disruptions, moves, activities = _disruptions(network, history.episodes, account, totals, tables)
     interruptions = sums.interruptions(account.waits, run.radio_known)
-    keeps_tree = not off_tree.overlap_any((), run.window[0], run.ended)
+    keeps_tree = not _off_tree(network).overlap_any((), run.window[0], run.ended)
     budget = sums.budget(account.waits, run.radio_known, not run.middleware, keeps_tree)
     for name, rows in (("waits", account.waits), ("interruptions", interruptions), ("budget", budget)):
         tables.write(name, rows)
-    complete_outcomes(account.waits, tables)
     result = RunResult(
         run=run,
         tables=tables,
         ingest=ingest,
-        breakdown=aggregate.merge_counts([bucket.counts for bucket in buckets], run.window, run.grace),
+        breakdown=breakdown,
         violations=totals.safety.violations(),
-        order=order,
+        order=history.order,
         sums=window_sums,
         energy=host_energy,
         sent=overhead.by_type(window_sums, totals.counts["misrouted"]),
@@ -198,9 +274,7 @@ def build_result(
         budget=budget,
         activities=activities,
         links=tree.link_changes(records, run.window),
-        shape=tree.sample_shape(
-            broker_uptime, broker_contacts, spans.tree_links, run.ended, network.host_count, suspended
-        ),
+        shape=pd.concat(history.shapes, ignore_index=True),
         uptime=spans.uptime,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
@@ -224,25 +298,30 @@ def build_result(
     return result
 
 
-@paused_gc()
-def _account(network: Network, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables) -> Account:
-    run = network.run
+def _broker_uptime(network: Network) -> pd.DataFrame:
+    uptimes = network.intervals.uptime
+    return uptimes[~uptimes["node"].isin(network.non_brokers)]
+
+
+def _off_tree(network: Network) -> modes.BroadcastTimes:
+    if network.run.mesh_routing:
+        return modes.BroadcastTimes(_broker_uptime(network))
+    return modes.BroadcastTimes(modes.suspensions(network.ingest.tables, network.intervals.uptime))
+
+
+def _account_intervals(network: Network) -> Intervals:
     contacts = without_hosts(network.intervals.contacts, network.outsiders.bystanders)
-    spans = network.intervals._replace(contacts=contacts)
-    in_flight = IN_FLIGHT * run.scenario.get("node", {}).get("time_scale", 1.0)
-    finder = RouteFinder(network.disruptions, contacts, network.state, off_tree, in_flight, tables)
-    outcomes = tables.read("outcomes", waits.COLUMNS)
-    return build_account(outcomes, totals.sequels, network.state, spans, run.ended, network.disruptions, finder)
+    return network.intervals._replace(contacts=contacts)
 
 
 @paused_gc()
 def _disruptions(
-    network: Network, account: Account, totals: EventTotals, off_tree: modes.BroadcastTimes, tables: RunTables
+    network: Network, episodes: Sequence[Episode], account: Account, totals: EventTotals, tables: RunTables
 ) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, ingest, spans = network.run, network.ingest, network.intervals
     records = ingest.tables
-    watches = routes.watch_routes(network.disruptions, off_tree)
+    watches = routes.watch_routes(episodes, _off_tree(network))
     lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
     if not lacks_records and not network.outsiders.brokers:
         routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
@@ -259,13 +338,8 @@ def _disruptions(
     return write_tables(history, activities, disruptions, by_link, moves), moves, activities
 
 
-def _sum_window(run: Run, ingest: RecordSummary, tables: RunTables) -> WindowSums:
-    """Read the summed records back, because the window of a killed run is unknown until all records are parsed."""
-    window_sums = WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
-    for kind in filter(ingest.counts.get, SUMMED_KINDS):
-        for batch in tables.batches(kind):
-            window_sums.add(kind, batch)
-    return window_sums
+def _no_sums(run: Run) -> WindowSums:
+    return WindowSums(run.window, run.scenario.get("node", {}).get("traffic_interval", 1.0))
 
 
 def _read_movement(run: Run) -> mobility.Movement | None:

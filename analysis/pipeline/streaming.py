@@ -15,8 +15,8 @@ from roamcast.analysis.definitions.registry import RECORD_KINDS, compute_metrics
 from roamcast.analysis.delivery.event import EVENT_FIELDS, Records
 from roamcast.analysis.delivery.outcomes import EventResults, evaluate_grouped
 from roamcast.analysis.delivery.state import NetworkState
-from roamcast.analysis.disruptions import sums
-from roamcast.analysis.disruptions.account import build_account
+from roamcast.analysis.disruptions import sums, waits
+from roamcast.analysis.disruptions.account import build_account, cut_flows
 from roamcast.analysis.io.ingest import to_frame
 from roamcast.analysis.io.records import table_schema
 from roamcast.analysis.io.run import MeasurementConfig
@@ -178,7 +178,9 @@ class MetricsCollector:
         pairs = outcomes.select(["in_time", "local", "node_down", "published", "bound", "delivered"]).to_pandas()
         timely = pairs[pairs["in_time"] & ~pairs["local"] & ~pairs["node_down"]]
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
-        account = build_account(outcomes, totals.sequels, self._state, self._intervals, self._run.duration)
+        least_delay = waits.least_delay(outcomes)
+        cut = cut_flows(waits.numbered(outcomes), totals.sequels, least_delay, self._state, self._intervals)
+        account = build_account([cut], (), self._intervals.contacts, self._run.duration, radio_known=True)
         interruptions = sums.interruptions(account.waits, radio_known=True)
         interrupted = sums.interruption_facts(interruptions, account.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree

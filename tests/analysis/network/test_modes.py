@@ -26,7 +26,9 @@ def test_a_node_of_an_earlier_release_returns_to_the_tree():
 
 def test_a_broadcasting_host_is_no_fragment():
     contacts = pd.DataFrame([(0, 1, 0.0, 4.0)], columns=["i", "j", "up", "down"])
-    shape = tree.sample_shape(UPTIME, contacts, contacts[:0], 4.0, 2, modes.suspensions(TABLES, UPTIME))
+    shape = tree.sample_shape(
+        UPTIME, contacts, contacts[:0], tree.sample_times(4.0), 2, modes.suspensions(TABLES, UPTIME)
+    )
     assert shape["fragments"].tolist() == [2, 1, 1, 0]
     assert shape["radio_pairs"].tolist() == [1, 0, 0, 0]
     assert shape["partitions"].tolist() == [1] * 4

@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 from roamcast import topologies
-from roamcast.analysis.network.tree import sample_shape
+from roamcast.analysis.network.tree import sample_shape, sample_times
 from roamcast.analysis.pipeline.driver import analyse_run
 from tests.analysis.support.rundirs import Log
 from tests.support.command import here
@@ -82,7 +82,7 @@ def test_check_continues_after_an_invalid_file_and_warns_about_a_short_timer(tmp
 def test_samples_of_a_long_run_do_not_alias_with_time_slots(end):
     slots = pd.DataFrame({"i": 0, "j": 1, "up": np.arange(0, end, 20), "down": np.arange(0, end, 20) + 20})
     uptime = pd.DataFrame({"node": [0, 1], "up": 0, "down": end})
-    samples = sample_shape(uptime, slots, slots.assign(up=slots["up"] + 1), end, 2)
+    samples = sample_shape(uptime, slots, slots.assign(up=slots["up"] + 1), sample_times(end), 2)
     assert (samples["fragments"] == 1).mean() == pytest.approx(0.95, abs=0.01)
 
 
@@ -90,7 +90,7 @@ def test_shape_counts_partitions_fragments_and_cycles():
     uptime = pd.DataFrame({"node": range(5), "up": 0.0, "down": [2.0, 2.0, 2.0, 2.0, 1.0]})
     contacts = pd.DataFrame({"i": [0, 1, 0, 2], "j": [1, 2, 2, 3], "up": 0.0, "down": 2.0})
     links = pd.DataFrame({"i": [0, 0, 1, 0], "j": [1, 1, 2, 2], "up": [0.0, 0.0, 1.0, 1.0], "down": 2.0})
-    assert sample_shape(uptime, contacts, links, 2.0, 5).to_dict("list") == {
+    assert sample_shape(uptime, contacts, links, sample_times(2.0), 5).to_dict("list") == {
         "t": [0.5, 1.5],
         "hosts": [5, 4],
         "partitions": [2, 1],

@@ -42,7 +42,9 @@ def test_the_network_has_each_hosts_role_and_only_radio_links_that_passed_their_
     for t, x in ((2.0, 10.0), (61.0, 20.0), (9.0, 30.0)):
         log.add(1, t, "position", x=x, y=1.0)
     tables = RunTables(tmp_path, "a")
-    network = stages.build_network(run_of(log, path=tmp_path), summary_of(log), tables)
+    network = stages.build_network(run_of(log, path=tmp_path), summary_of(log))
+    stages.write_intervals(network, tables)
+    stages.write_positions(network, tables)
     assert (network.non_brokers, network.host_count, network.end) == ({2, 3, 4}, 5, 61)
     assert network.outsiders == ({4}, set(), {3})
 

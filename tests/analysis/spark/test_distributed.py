@@ -9,6 +9,7 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.pipeline.driver import analyse_run
+from roamcast.analysis.pipeline.plan import Sizes
 from roamcast.analysis.spark.distributed import analyse_large_run
 from tests.analysis.support import captures as build
 from tests.analysis.support import reference
@@ -25,7 +26,7 @@ def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
     tables = RunTables(tmp_path / "warehouse", name)
     log = path / "nodes" / "1.jsonl"
     log.write_bytes(log.read_bytes() * 2)  # a bad copy
-    analyse_large_run(spark, read(path), tables, partition_bytes=400_000, bucket_records=600)
+    analyse_large_run(spark, read(path), tables, sizes=Sizes(400_000, 600, 200))
     assert len(tables.files("outcomes")) > 1
     assert len(tables.files("traffic")) > 1
     assert not tables.staging.exists()
@@ -38,7 +39,7 @@ def test_both_drivers_write_the_same_tables(spark, tmp_path, name):
 def test_the_frames_of_an_event_reach_the_task_that_evaluates_it(spark, tmp_path):
     path = hidden_terminals(tmp_path)
     tables = RunTables(tmp_path / "warehouse", "hidden")
-    analyse_large_run(spark, read(path), tables, bucket_records=40)
+    analyse_large_run(spark, read(path), tables, sizes=Sizes(bucket_records=40))
     assert len(tables.files("outcomes")) > 1
     assert ["collided at host 1" in detail for detail in tables.read("outcomes")["detail"].to_pylist()] == [True] * 26
 
@@ -68,16 +69,17 @@ CLUSTER_DRIVER = """
 import sys
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.warehouse import Warehouse
+from roamcast.analysis.pipeline import stages
+from roamcast.analysis.pipeline.plan import Sizes
 from roamcast.analysis.spark.distributed import analyse_large_run
 from roamcast.analysis.spark.session import get_session
 from tests.analysis.support.crashes import crashing
 
 tables = crashing(Warehouse(sys.argv[2]).partition("churn"), after="outcomes", executor=True)
+stages.build_network = stages.evaluate_bucket = stages.cut_waits = stages.build_result = None  # not in the driver
 spark = get_session(master="local-cluster[1,1,1024]")
-analyse_large_run(spark, read(sys.argv[1]), tables, bucket_records=600)
+analyse_large_run(spark, read(sys.argv[1]), tables, sizes=Sizes(bucket_records=600))
 spark.stop()
-stages = {"roamcast.analysis.io.ingest", "roamcast.analysis.pipeline.stages"}
-assert not stages & sys.modules.keys(), "the driver ran a stage"
 """
 
 

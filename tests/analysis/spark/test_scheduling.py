@@ -103,6 +103,6 @@ def test_small_and_large_runs_show_progress(spark, tmp_path, monkeypatch, caplog
     runs = [reference.extract(name, tmp_path) for name in ("churn", "flood", "order")]
     with caplog.at_level(logging.INFO, "roamcast.progress"):
         statuses = analyse_runs(spark, runs)
-    assert re.search(r"(?s)3 of 3 runs.* of 2 tasks done.*churn: reading.*churn: evaluating", caplog.text)
+    assert re.search(r"(?s)3 of 3 runs.* of 2 tasks done.*churn: parse.*churn: evaluate", caplog.text)
     for status in statuses:
         reference.assert_reproduced(status.path, status.tables)

@@ -9,9 +9,11 @@ import pyarrow as pa
 from roamcast.analysis.captures.airtime import DefaultRates
 from roamcast.analysis.captures.decode import SCHEMA, decode_payloads, read_headers
 from roamcast.analysis.captures.pcap import SPLIT_BYTES, read_packets, split_file
-from roamcast.analysis.captures.signal import SignalResult, write_signals
+from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.io.warehouse import run_tables
+from roamcast.analysis.pipeline.plan import write_signals
+from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.emulation.capture.radiotap import sent_header
 from roamcast.node import schema
 from tests.analysis.support.rundirs import Log
@@ -165,7 +167,7 @@ def decode_bytes(folder: Path, data: bytes, **options) -> pa.Table:
 def read_signals(run: runs.Run, movement=None) -> tuple[pa.Table, SignalResult]:
     """Write a run's table `signals`, and return it with its summary."""
     tables = run_tables(run)
-    result = write_signals(run, movement, tables)
+    result = write_signals(InProcess(), run, lambda: movement, tables)
     return tables.read("signals"), result
 
 
