@@ -5,7 +5,9 @@ one-way links, since a broadcast needs no answer. A transmission takes no time, 
 that it carries. No protocol delivers more over the recorded links (docs/concepts/delivery.md).
 """
 
+import math
 from collections.abc import Collection, Sequence
+from heapq import heappop, heappush
 from typing import NamedTuple
 
 import numpy as np
@@ -27,12 +29,13 @@ class ContactGraph:
 
     def __init__(self, tail: np.ndarray, head: np.ndarray, up: np.ndarray, down: np.ndarray, hosts: int) -> None:
         """The arrays have the shape (links,). Host ids are below `hosts`."""
-        order = np.argsort(head, kind="stable")  # so that `reduceat` can take the minimum per head
+        order = np.argsort(tail, kind="stable")  # so that each host's links are adjacent
         self._tail, self._head = tail[order].astype(np.int64), head[order].astype(np.int64)
         self._up = up[order].astype(float)
         down = down[order].astype(float)
         self._last = np.nextafter(down, -np.inf)
         self._timeline = Timeline(self._up, down)
+        self._ids = np.arange(hosts + 1)
         self.hosts = hosts
 
     @classmethod
@@ -81,28 +84,29 @@ class ContactGraph:
         return self._search(rows, source, start, end, targets)
 
     def _search(self, rows: np.ndarray, source: int, start: float, end: float, targets: Sequence[int] = ()) -> Arrivals:
-        """Run Bellman-Ford over the links in `rows`, relaxing all of them at once in each round."""
-        time = np.full(self.hosts, np.inf)
-        hops = np.zeros(self.hosts, dtype=np.int64)
+        """Run Dijkstra's algorithm over the links in `rows`. Of the hosts reached at one time, the nearest is next."""
+        first_link = self._tail[rows].searchsorted(self._ids).tolist()
+        heads = self._head[rows].tolist()
+        ups = self._up[rows].tolist()
+        lasts = np.minimum(self._last[rows], round_time(end)).tolist()
+        time = [math.inf] * self.hosts
+        hops = [0] * self.hosts
         time[source] = start
-        if not len(rows):
-            return Arrivals(time, hops)
-        tail = self._tail[rows]
-        head = self._head[rows]
-        up = self._up[rows]
-        last = np.minimum(self._last[rows], round_time(end))
-        offsets = (head != np.concatenate(([-1], head[:-1]))).nonzero()[0]
-        heads = head[offsets]
-        rounds = [time[heads]]
-        while True:
-            received = np.maximum(time[tail], up)
-            received[received > last] = np.inf
-            best = np.minimum(np.minimum.reduceat(received, offsets), rounds[-1])
-            if best.tobytes() == rounds[-1].tobytes():
+        unsettled = set(targets)
+        queue = [(start, 0, source)]
+        while queue:
+            now, distance, host = heappop(queue)
+            if now > time[host]:
+                continue
+            unsettled.discard(host)
+            if targets and not unsettled:
                 break
-            time[heads] = best
-            rounds.append(best)
-            if targets and all(time.item(target) == start for target in targets):
-                break
-        hops[heads] = (np.array(rounds) > start).sum(axis=0)  # round k covers the paths of up to k hops
-        return Arrivals(time, hops)
+            for link in range(first_link[host], first_link[host + 1]):
+                head = heads[link]
+                if time[head] > now:
+                    received = ups[link] if ups[link] > now else now
+                    if received < time[head] and received <= lasts[link]:
+                        time[head] = received
+                        hops[head] = distance + 1
+                        heappush(queue, (received, distance + 1, head))
+        return Arrivals(np.array(time, float), np.array(hops))
