@@ -21,7 +21,7 @@ from roamcast.analysis.io.warehouse import table_names as warehouse_tables
 from roamcast.diagnostics import Diagnostic
 from roamcast.migrations import tables as migrations
 from roamcast.topologies.scenario.file_names import placeholders
-from roamcast.topologies.scenario.schema.aliases import PAIRS
+from roamcast.topologies.scenario.keys import PAIRS
 
 MAX_DEPTH = 3  # of the search for runs, as in runs/PROTOCOL/RATE/SEED
 STUDY_KEYS = ("study", "setting", "label")  # A study gives these to its runs, besides the keys of their scenarios.

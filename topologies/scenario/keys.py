@@ -25,6 +25,8 @@ PATH_KEYS = (
 )
 # The lists of tables below which a key holds for each table, so that a study can vary it.
 WORKLOAD_LISTS = ("workload.subscribe", "workload.publish", "workload.flows")
+# The keys of [mobility] that hold two values, with BonnMotion's names for each half.
+PAIRS = {"area": ("x", "y"), "speed": ("minspeed", "maxspeed"), "pause": ("minpause", "maxpause")}
 _GROUP_TRACE = re.compile(r"groups\..+\.mobility\.trace")
 _KEY_PART = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s*+(\.|\Z)""")
 

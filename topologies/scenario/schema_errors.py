@@ -23,6 +23,7 @@ from roamcast.topologies.scenario.errors import (
     show,
     suggest,
 )
+from roamcast.topologies.scenario.keys import PAIRS
 from roamcast.topologies.scenario.schema import aliases
 from roamcast.topologies.scenario.schema.run import NAME
 
@@ -253,7 +254,7 @@ def describe_key(key: str, schema: type[BaseModel]) -> tuple[str, str]:
     """Return the unit and the description of a dotted key. Either is "" if there is none."""
     *sections, last = key.split(".")
     if sections == ["mobility"] and (pair := aliases.PAIR_OF.get(last)):
-        which = ("first", "second")[aliases.PAIRS[pair].index(last)]
+        which = ("first", "second")[PAIRS[pair].index(last)]
         return describe_key(f"mobility.{pair}", schema)[0], f"the {which} number of mobility.{pair}"
     for model in _models_at(tuple(re.sub(r"\[\d+\]", "", part) for part in sections), schema):
         for name, field in model.model_fields.items():

@@ -3,12 +3,10 @@
 import html
 import json
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
-
-import pandas as pd
+from typing import TYPE_CHECKING, Any
 
 from roamcast.analysis.comparison.compare import Comparison, MetricDifference, tested_metrics
 from roamcast.analysis.comparison.confidence import CONFIDENCE
@@ -23,6 +21,9 @@ from roamcast.analysis.report.text import notes_cell
 from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.scenario.errors import one_line
 from roamcast.util import csv_export
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 FORMATS = (*means.FORMATS, ".tex")
 
@@ -64,7 +65,7 @@ class ComparisonReport:
         Each metric has its mean, a 95 % interval from `METRIC_low` to `METRIC_high`, and, except in a baseline's row,
         `METRIC_difference`, `METRIC_p` after Holm's correction, and `METRIC_verdict`.
         """
-        return pd.DataFrame(self._rows())
+        return _frame(self._rows())
 
     def differences(self) -> pd.DataFrame:
         """Return a row per comparison and metric (`key`), with `difference`, `low`, `high`, `p_holm` and `verdict`.
@@ -72,11 +73,11 @@ class ComparisonReport:
         The interval is the one that the verdict used, after Holm's correction. An end without a limit is missing.
         `of` is the baseline's label and `left` its mean; `and` and `right` are those of the other group.
         """
-        return pd.DataFrame(_records(self.comparisons))
+        return _frame(_records(self.comparisons))
 
     def trends(self) -> pd.DataFrame:
         """Return the same for each trend over a numeric key (`over`). `left` and `right` are the fitted line's ends."""
-        return pd.DataFrame(_records(self.trend_comparisons))
+        return _frame(_records(self.trend_comparisons))
 
     def to_latex(self) -> str:
         """Return a `tabular` for the package booktabs, with the tests and warnings as comments."""
@@ -163,3 +164,9 @@ def _record(row: MetricDifference) -> dict[str, Any]:
     for name, value in zip(("difference", "low", "high", "p"), row.difference[:4], strict=True):
         record[name] = math.nan if math.isinf(value) else value
     return means.without_nan(record | {"p_holm": row.p_holm, "verdict": row.verdict, "runs": row.runs})
+
+
+def _frame(rows: Iterable[dict[str, Any]]) -> pd.DataFrame:
+    import pandas as pd  # slow to import, and the text needs none
+
+    return pd.DataFrame(rows)

@@ -85,7 +85,7 @@ class Cell(NamedTuple):
 class Row(NamedTuple):
     label: str
     cells: Sequence[Cell]
-    values: Sequence[str] = ()  # under the table's `key_headings`
+    values: Sequence[str] = ()  # under the table's `keys`
 
 
 class Table(NamedTuple):
@@ -95,11 +95,11 @@ class Table(NamedTuple):
     headings: list[str]  # of the columns after the labels
     blocks: list[list[Row]]
     notes: list[str]
-    key_headings: Sequence[str] = ()  # of the columns that can replace the labels
+    keys: Sequence[str] = ()  # whose columns can replace the labels
 
     def label_headings(self) -> list[str]:
         """Return the headings of the columns that name the rows in print."""
-        return list(self.key_headings) or [""]
+        return list(map(key_labels.heading, self.keys)) or [""]
 
     def labelled_rows(self, block: Sequence[Row]) -> Iterator[tuple[list[str], Sequence[Cell]]]:
         """Yield the names and cells of a block's rows. A leading value that repeats the row above is left blank."""
@@ -156,8 +156,7 @@ def build(comparisons: Sequence[Comparison], trends: Sequence[Comparison] = (), 
     if len(columns) > MAX_COLUMNS:
         headings, rows = _transpose(headings, rows)
         keys = []
-    key_headings = [key_labels.heading(key) for key in keys]
-    return Table(title(groups), headings, rows, notes, key_headings)
+    return Table(title(groups), headings, rows, notes, keys)
 
 
 def _transpose(headings: list[str], row_blocks: list[list[Row]]) -> tuple[list[str], list[list[Row]]]:

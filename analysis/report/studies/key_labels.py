@@ -8,7 +8,6 @@ from roamcast.analysis.comparison.compare import Comparison
 from roamcast.analysis.comparison.groups import HASH_KEYS, Runs, describe_value, factors, group_runs, spellings
 from roamcast.analysis.comparison.trends import line_keys
 from roamcast.analysis.io.catalog import STUDY_KEYS, RunSummary
-from roamcast.topologies.scenario import study
 from roamcast.topologies.scenario.file_names import NO_CHURN
 
 # These keys have usual names that their last part does not tell.
@@ -36,6 +35,8 @@ def name_of(key: str) -> str:
 
 def unit_of(key: str) -> str:
     """Return a key's unit, or an empty string."""
+    from roamcast.topologies.scenario import study  # slow to import, and most tables in a terminal show no key's unit
+
     return study.describe(key)[0]
 
 

@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from roamcast.mobility.models import MODELS
+from roamcast.topologies.scenario.keys import PAIRS
 from roamcast.topologies.scenario.schema.mobility import kind_of
 
-PAIRS = {"area": ("x", "y"), "speed": ("minspeed", "maxspeed"), "pause": ("minpause", "maxpause")}
 PAIR_OF = {name: pair for pair, names in PAIRS.items() for name in names}
 # Hints for the keys of a .params file that a model may lack.
 _HINTS = {

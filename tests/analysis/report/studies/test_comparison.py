@@ -2,13 +2,16 @@
 
 import json
 import math
+import subprocess
+import sys
 
 import pandas as pd
 import pytest
 
 from roamcast.analysis import Results
 from roamcast.analysis.comparison.confidence import holm
-from tests.analysis.support.summaries import samples
+from tests.analysis.support.summaries import samples, write_grid
+from tests.support.command import ENVIRONMENT
 
 HALF = 4.302653 / math.sqrt(3)  # of the interval of three values, in standard deviations
 
@@ -49,3 +52,14 @@ def test_the_files_have_both_sides_and_the_warnings(report, tmp_path):
     assert ["NOT VALID" in warning for warning in warnings] == [True] * 3
     assert pd.read_csv(tmp_path / "c.csv")["notes"][0].splitlines() == warnings
     assert report.to_latex().startswith(f"% warning: {warnings[0]}\n")
+
+
+@pytest.mark.extended
+def test_a_comparison_as_text_imports_neither_pandas_nor_the_schema_of_scenarios(tmp_path):
+    write_grid(tmp_path)
+    program = (
+        "import sys, roamcast.analysis as analysis;"
+        "str(analysis.load(sys.argv[1]).where(uptime=20).compare());"
+        "print({'pandas', 'pydantic'} & set(sys.modules))"
+    )
+    assert subprocess.check_output([sys.executable, "-c", program, tmp_path], env=ENVIRONMENT, text=True) == "set()\n"
