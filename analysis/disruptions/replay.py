@@ -228,7 +228,7 @@ class _Replay:
     def _gaps_between(self, i: int, j: int) -> list[Gap]:
         """Return the open gaps that have one of these hosts on each side."""
         ends = only(i) | only(j)
-        return [gap for gap in self._open_gaps if (gap.side & ends).bit_count() == 1]
+        return [gap for gap in self._open_gaps if (gap.sides[-1][1] & ends).bit_count() == 1]  # `side` is slower
 
     def _nearest(self, host: int, gaps: Iterable[Gap]) -> Gap:
         """Return the gap with the fewest hosts on this host's side, and in a tie its own."""

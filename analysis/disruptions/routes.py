@@ -1,7 +1,7 @@
 """Finds when the routes were right again after a join, by a replay of the brokers' tables."""
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby
@@ -51,10 +51,10 @@ def watch_routes(episodes: Sequence[Episode], off_tree: BroadcastTimes) -> dict[
     return watches
 
 
-def answer(watches: Iterable[Watch], changed: pd.DataFrame, tree_links: pd.DataFrame, uptime: pd.DataFrame) -> None:
-    """Fill in the times of the watches, given all `routes_changed` records."""
+def answer(watches: Collection[Watch], changed: pd.DataFrame, tree_links: pd.DataFrame, uptime: pd.DataFrame) -> None:
+    """Fill in the times of the watches, given all `routes_changed` records. Watches do not affect each other."""
     sets = filter_sets(changed)
-    if not sets:
+    if not sets or not watches:
         return
     tables = RoutingTables(sets)
     watcher = _Watcher(tables)
@@ -68,16 +68,19 @@ def answer(watches: Iterable[Watch], changed: pd.DataFrame, tree_links: pd.DataF
     columns = "t", "node", "link", "client", "added", "removed"
     for t, broker, link, client, added, removed in iter_rows(changed.sort_values("line"), *columns):
         if isinstance(link, str):
-            edit = partial(tables.edit, (broker, link), added, removed)
+            edit = partial(watcher.edit, (broker, link), added, removed)
         else:
             edit = partial(tables.edit_client, broker, client, added, removed)
         changes.append(_Change(t, _ROUTES, edit))
     changes.sort(key=attrgetter("t", "step"))
 
+    last_start = max(watch.since for watch in watches)
     for t, simultaneous in groupby(changes, attrgetter("t")):
         for change in simultaneous:
             change.apply()
         watcher.check(t)
+        if t >= last_start and watcher.is_idle():
+            return
 
 
 def filter_sets(changed: pd.DataFrame) -> dict[str, FilterSet]:
@@ -104,22 +107,39 @@ class _Watcher:
         self._tables = tables
         self._missing: dict[Watch, Hop | None] = {}  # each with the hop that lacked a route at the last check
         self._stale: dict[Watch, dict[Hop, FilterSet]] = {}
+        # While a watch's correct entries stay the same, only the hops that were edited need another look.
+        self._checked_against: dict[Watch, dict[Hop, FilterSet]] = {}
+        self._edited: set[Hop] = set()
 
     def add(self, watch: Watch) -> None:
         self._missing[watch] = None
 
+    def edit(self, hop: Hop, added: Collection[str], removed: Collection[str]) -> None:
+        self._tables.edit(hop, added, removed)
+        self._edited.add(hop)
+
+    def is_idle(self) -> bool:
+        return not self._missing and not self._stale
+
     def check(self, t: float) -> None:
         """Answer the watches that the changes of this instant (s) have satisfied."""
-        for watch in list(self._missing):
-            self._check_missing(t, watch)
-        for watch in list(self._stale):
-            self._check_stale(t, watch)
+        for watch in [*self._missing, *self._stale]:
+            earlier = self._checked_against.pop(watch, None)
+            if t >= watch.until:
+                self._missing.pop(watch, None)
+                self._stale.pop(watch, None)
+                continue
+            correct = self._tables.correct_entries(watch.broker)
+            if watch in self._stale:
+                self._check_stale(t, watch, correct, self._edited if correct is earlier else list(self._stale[watch]))
+            elif correct is not earlier or self._missing[watch] in self._edited:
+                self._check_missing(t, watch, correct)
+            if math.isnan(watch.cleaned):
+                self._checked_against[watch] = correct
+        self._edited.clear()
 
-    def _check_missing(self, t: float, watch: Watch) -> None:
+    def _check_missing(self, t: float, watch: Watch, correct: dict[Hop, FilterSet]) -> None:
         suspect = self._missing.pop(watch)
-        if t >= watch.until:
-            return
-        correct = self._tables.correct_entries(watch.broker)
         first = [suspect] if suspect is not None and suspect in correct else []  # It most likely still lacks one.
         for hop in chain(first, correct):
             if correct[hop] & ~self._tables.routed[hop]:
@@ -127,20 +147,15 @@ class _Watcher:
                 return
         watch.reconciled = t
         self._stale[watch] = dict.fromkeys(correct, EVERYTHING)
+        self._check_stale(t, watch, correct, correct)
 
-    def _check_stale(self, t: float, watch: Watch) -> None:
-        suspects = self._stale.pop(watch)
-        if t >= watch.until:
-            return
-        correct = self._tables.correct_entries(watch.broker)
-        remaining = {}
-        for hop, filters in suspects.items():
-            if hop not in correct:  # It has left the tree.
-                continue
-            stale = filters & self._tables.routed[hop] & ~correct[hop]
-            if stale:
-                remaining[hop] = stale
-        if remaining:
-            self._stale[watch] = remaining
-        else:
+    def _check_stale(self, t: float, watch: Watch, correct: dict[Hop, FilterSet], hops: Collection[Hop]) -> None:
+        suspects = self._stale[watch]
+        for hop in suspects.keys() & hops:
+            wanted = correct.get(hop, EVERYTHING)  # A hop that has left the tree has nothing stale.
+            suspects[hop] &= self._tables.routed[hop] & ~wanted
+            if not suspects[hop]:
+                del suspects[hop]
+        if not suspects:
+            del self._stale[watch]
             watch.cleaned = t

@@ -5,7 +5,7 @@ A link's correct entries are the filters of all clients behind it (cugola-frey-m
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from roamcast.topologies.scenario.validation.stabilization import floods
@@ -25,29 +25,30 @@ class RoutingTables:
         self._entries: defaultdict[int, dict[Hop, set[str]]] = defaultdict(dict)  # by broker
         self._links: defaultdict[int, dict[str, int]] = defaultdict(dict)  # each broker's neighbors, by link
         self._clients: defaultdict[int, set[str | None]] = defaultdict(set)
-        self._correct: dict[int, dict[Hop, FilterSet]] = {}  # caches `correct_entries`
+        self._correct: dict[int, tuple[dict[Hop, FilterSet], set[int]]] = {}  # by broker: with all those of its tree
 
-    def edit(self, hop: Hop, added: Iterable[str], removed: Iterable[str]) -> None:
+    def edit(self, hop: Hop, added: Collection[str], removed: Collection[str]) -> None:
         """Change the entries of a hop, given by their hashes."""
         entries = self._entries[hop[0]].setdefault(hop, set())
+        is_growing = entries.isdisjoint(removed)
         entries.difference_update(removed)
         entries.update(added)
-        routed = 0
-        for key in entries:
+        routed, new = (self.routed[hop], added) if is_growing else (0, entries)
+        for key in new:
             routed |= self._sets[key]
         self.routed[hop] = routed
 
-    def edit_client(self, broker: int, client: str | None, added: Iterable[str], removed: Iterable[str]) -> None:
+    def edit_client(self, broker: int, client: str | None, added: Collection[str], removed: Collection[str]) -> None:
         self._clients[broker].add(client)
         self.edit((broker, client), added, removed)
-        self._correct.clear()
+        self._outdate(broker)
 
     def forget(self, broker: int) -> Iterable[Hop]:
         """Empty the tables of a broker that has stopped, and return their hops."""
         hops = self._entries.pop(broker, {})
         for hop in hops:
             del self.routed[hop]
-        self._correct.clear()
+        self._outdate(broker)
         return hops
 
     def toggle_link(self, link: str, i: int, j: int) -> None:
@@ -55,12 +56,15 @@ class RoutingTables:
         for near, far in ((i, j), (j, i)):
             if self._links[near].pop(link, None) is None:
                 self._links[near][link] = far
-        self._correct.clear()
+            self._outdate(near)
 
     def correct_entries(self, broker: int) -> dict[Hop, FilterSet]:
-        """Return what each link in the broker's tree should route, at both its ends."""
+        """Return what each link in the broker's tree should route, at both its ends.
+
+        The result is the same object until that tree or one of its clients changes.
+        """
         if broker in self._correct:
-            return self._correct[broker]
+            return self._correct[broker][0]
         outward = self._edges_from(broker)
         inward = [(child, link, parent) for parent, link, child in outward]
         brokers = {broker, *(child for child, _, _ in inward)}
@@ -72,8 +76,13 @@ class RoutingTables:
                     correct[near, link] = self._wanted(far, link, correct)
             if len(outward) < len(brokers) or correct == before:  # Only a cycle needs several rounds.
                 break
-        self._correct |= dict.fromkeys(brokers, correct)
+        self._correct |= dict.fromkeys(brokers, (correct, brokers))
         return correct
+
+    def _outdate(self, broker: int) -> None:
+        _, tree = self._correct.get(broker, (None, ()))
+        for member in tree:
+            del self._correct[member]
 
     def _edges_from(self, root: int) -> list[tuple[int, str, int]]:
         """Return the parent, the link and the child of each edge in the root's tree, breadth first."""

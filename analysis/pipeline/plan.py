@@ -5,7 +5,7 @@
     2. index the network       run
     3. read the signals        split of the captures
     4. evaluate the events     bucket of events          the network's history, by table, by time and by file
-    5. account for the waits   bucket of flows           the breakdown of the pairs
+    5. account for the waits   bucket of flows           the breakdown of the pairs; the brokers' routes, by time
     6. complete the outcomes   file of `outcomes`
     7. compute the metrics     run
 
@@ -25,6 +25,7 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.delivery.outcomes import EventTotals
 from roamcast.analysis.disruptions import account
 from roamcast.analysis.disruptions.episodes import Episode
+from roamcast.analysis.disruptions.routes import Watch
 from roamcast.analysis.io import ingest, splits
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables
@@ -34,6 +35,8 @@ from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import uptime
 from roamcast.analysis.pipeline import stages
 from roamcast.analysis.pipeline.tasks import Shared, Shuffle, Tasks
+
+MAX_PERIODS = 8  # into which the history is divided; the task of each must first replay all that came before
 
 
 class Sizes(NamedTuple):
@@ -77,7 +80,7 @@ def execute[Value](
     network, run, bucket_count = _index_network(tasks, run, tables, sizes)
     signals = write_signals(tasks, run, lambda: network.get().movement, tables)
     buckets, history = _evaluate_events(tasks, network, bucket_count, tables)
-    flows, breakdown = _account_for_waits(tasks, run, network, history.episodes, buckets, tables, sizes)
+    flows, breakdown, watches = _account_for_waits(tasks, run, network, history.episodes, buckets, tables, sizes)
 
     def complete_outcomes(part: int) -> None:
         account.complete_outcomes([bucket.decisions.get() for bucket in flows], history.episodes.get(), tables, part)
@@ -85,7 +88,8 @@ def execute[Value](
     def compute_metrics() -> Value:
         totals = EventTotals.merge(bucket.totals.get() for bucket in buckets)
         shapes = [shape.get() for shape in history.shapes]
-        whole = stages.Background(history.episodes.get(), history.order.get(), shapes, history.sums)
+        answered = [period.get() for period in watches]
+        whole = stages.Background(history.episodes.get(), history.order.get(), shapes, history.sums, answered)
         waits = [bucket.waits.get() for bucket in flows]
         return finish(stages.build_result(network.get(), whole, totals, breakdown.get(), waits, signals, tables))
 
@@ -134,7 +138,7 @@ def _evaluate_events(
 ) -> tuple[list[_Bucket], _History]:
     store = tasks.store
     files = [(kind, path) for kind in EVENT_FIELDS for path in tables.files(kind)]
-    periods = min(tasks.parallelism, bucket_count)
+    periods = min(tasks.parallelism, MAX_PERIODS)
 
     def divide(file: int) -> Iterator[tuple[int, tuple[str, pa.Table]]]:
         kind, path = files[file]
@@ -175,8 +179,9 @@ def _account_for_waits(
     buckets: Sequence[_Bucket],
     tables: RunTables,
     sizes: Sizes,
-) -> tuple[list[_Flows], Shared[aggregate.Breakdown]]:
+) -> tuple[list[_Flows], Shared[aggregate.Breakdown], list[Shared[list[Watch]]]]:
     store = tasks.store
+    periods = min(tasks.parallelism, MAX_PERIODS)
     least_delay = min(bucket.least_delay for bucket in buckets)
     # Each bucket of flows replays all contacts, so there are no more than memory and the processors call for.
     needed = math.ceil(sum(bucket.pairs for bucket in buckets) / sizes.bucket_pairs)
@@ -193,6 +198,10 @@ def _account_for_waits(
     def break_down() -> Shared[aggregate.Breakdown]:
         return store.share(aggregate.merge_counts([bucket.counts.get() for bucket in buckets], run.window, run.grace))
 
+    def watch_routes(period: int) -> Shared[list[Watch]]:
+        return store.share(stages.watch_routes(network.get(), episodes.get(), period, periods))
+
+    by_time = [partial(watch_routes, period) for period in range(periods)]
     shuffle = Shuffle(len(buckets), divide, count, cut)
-    flows, [breakdown] = tasks.shuffle("account for the waits", shuffle, [break_down])
-    return flows, breakdown
+    flows, [breakdown, *watches] = tasks.shuffle("account for the waits", shuffle, [break_down, *by_time])
+    return flows, breakdown, watches

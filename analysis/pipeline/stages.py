@@ -5,6 +5,7 @@ The stages connect the kernels to the warehouse. plan.py has their order, and di
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -86,6 +87,7 @@ class Background(NamedTuple):
     order: ordering.Order | None
     shapes: Sequence[pd.DataFrame]  # `sample_shape` of each period
     sums: Sequence[WindowSums]  # `sum_window` of each file
+    watches: Sequence[Sequence[routes.Watch]]  # `watch_routes` of each period
 
 
 def build_network(run: Run, ingest: RecordSummary) -> Network:
@@ -152,6 +154,18 @@ def sample_shape(network: Network, period: int, periods: int) -> pd.DataFrame:
     times = np.array_split(tree.sample_times(network.run.ended), periods)[period]
     suspended = modes.suspensions(network.ingest.tables, spans.uptime)
     return tree.sample_shape(_broker_uptime(network), contacts, spans.tree_links, times, network.host_count, suspended)
+
+
+@paused_gc()
+def watch_routes(network: Network, episodes: Sequence[Episode], period: int, periods: int) -> list[routes.Watch]:
+    """Find when the routes were right again, after the joins in one of several periods with equally many."""
+    ingest, spans = network.ingest, network.intervals
+    watches = list(routes.watch_routes(episodes, _off_tree(network)).values())
+    own = watches[len(watches) * period // periods : len(watches) * (period + 1) // periods]
+    lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
+    if not lacks_records and not network.outsiders.brokers:
+        routes.answer(own, ingest.tables["routes_changed"], spans.tree_links, spans.uptime)
+    return own
 
 
 def check_order(run: Run, tables: RunTables) -> ordering.Order | None:
@@ -229,7 +243,7 @@ def cut_waits(
 
 def build_result(
     network: Network,
-    history: Background,
+    background: Background,
     totals: EventTotals,
     breakdown: aggregate.Breakdown,
     cut: Sequence[CutWaits],
@@ -242,14 +256,14 @@ def build_result(
     spans = network.intervals
     records = network.ingest.tables
     window_sums = _no_sums(run)
-    for of_file in history.sums:
+    for of_file in background.sums:
         window_sums.update(of_file)
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
     host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
     tables.write("energy", host_energy)
     write_part_tables(tables, run.window)
-    account = build_account(cut, history.episodes, _account_intervals(network).contacts, run.ended, run.radio_known)
-    disruptions, moves, activities = _disruptions(network, history.episodes, account, totals, tables)
+    account = build_account(cut, background.episodes, _account_intervals(network).contacts, run.ended, run.radio_known)
+    disruptions, moves, activities = _disruptions(network, background, account, totals, tables)
     interruptions = sums.interruptions(account.waits, run.radio_known)
     keeps_tree = not _off_tree(network).overlap_any((), run.window[0], run.ended)
     budget = sums.budget(account.waits, run.radio_known, not run.middleware, keeps_tree)
@@ -261,7 +275,7 @@ def build_result(
         ingest=ingest,
         breakdown=breakdown,
         violations=totals.safety.violations(),
-        order=history.order,
+        order=background.order,
         sums=window_sums,
         energy=host_energy,
         sent=overhead.by_type(window_sums, totals.counts["misrouted"]),
@@ -274,7 +288,7 @@ def build_result(
         budget=budget,
         activities=activities,
         links=tree.link_changes(records, run.window),
-        shape=pd.concat(history.shapes, ignore_index=True),
+        shape=pd.concat(background.shapes, ignore_index=True),
         uptime=spans.uptime,
         contacts=spans.contacts,
         tree_links=spans.tree_links,
@@ -316,15 +330,12 @@ def _account_intervals(network: Network) -> Intervals:
 
 @paused_gc()
 def _disruptions(
-    network: Network, episodes: Sequence[Episode], account: Account, totals: EventTotals, tables: RunTables
+    network: Network, background: Background, account: Account, totals: EventTotals, tables: RunTables
 ) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
-    run, ingest, spans = network.run, network.ingest, network.intervals
-    records = ingest.tables
-    watches = routes.watch_routes(episodes, _off_tree(network))
-    lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
-    if not lacks_records and not network.outsiders.brokers:
-        routes.answer(watches.values(), records["routes_changed"], spans.tree_links, spans.uptime)
+    run, records = network.run, network.ingest.tables
+    gaps = routes.watch_routes(background.episodes, _off_tree(network))
+    watches = dict(zip(gaps, chain(*background.watches), strict=True))
     reactions = Reactions(records, run.hands_off)
     disruptions = build_table(run, account, watches, reactions, Deliveries(tables, run.deadline))
     moves = None

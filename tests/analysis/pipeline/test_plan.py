@@ -70,6 +70,6 @@ def test_a_flows_only_delivery_is_held_up_against_the_quickest_of_other_buckets(
         log.contact(0, source, 0.0)
         log.publish(source, 10.0, f"{source}.1.1", {})
         log.deliver(0, 10.0 + latency, f"{source}.1.1", 1, 10.0)
-    result = assert_same(log.write(tmp_path / "run"), tmp_path, plan.Sizes(300, 1, 1), parallelism=2)
+    result = assert_same(log.write(tmp_path / "run"), tmp_path, plan.Sizes(300, 3, 1), parallelism=2)
     held_up = result.tables.read("outcomes").sort_by("source")["held_up"].to_pylist()
     assert (held_up[0], *held_up[2:]) == (None, 1.5, 2.5)
