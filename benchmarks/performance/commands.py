@@ -79,6 +79,7 @@ TSHARK = "tshark: count conversations"
 BUILT_IN = "the same with built-in parts"
 # A plug-in of each kind of part, from docs/examples/own-parts.
 PLUG_INS = ("parent_selection=lifetime", "broker_selection=margin", "handoff_protocol=ahead", "cache_eviction=expiry")
+RIVALS = ("olsr", "dsdv", "dsr", "gpsr")
 QUERY = "SELECT reason, count(*) FROM outcomes GROUP BY 1"
 
 STEPS = [
@@ -88,13 +89,15 @@ STEPS = [
     command("check SCENARIO.toml", NUMPY),
     command("run SCENARIO.toml --no-analysis --out RUN", "", makes="RUN"),
     command("run SCENARIO.toml --measure", ""),
-    command("run FLOWS.toml --measure --set node.strategy=olsr", "the same with AODV"),
+    *(command(f"run FLOWS.toml --measure --set node.strategy={name}", "the same with AODV") for name in RIVALS),
+    command("run FLOWS.toml --measure --set node.strategy=aodv --set radio.rts_threshold=0", "the same with AODV"),
     *(with_plug_in(part) for part in PLUG_INS),
     command("run SCENARIO.toml", SPARK, grows=False),
     command("analyse RUN", "orjson: parse the records", makes="RUN"),
     command(f'sql RUN "{QUERY}"', SPARK),
     command('sql RUN "SELECT * FROM disruptions"', SPARK),
     command('sql RUN "SELECT * FROM interruptions" --format json', SPARK),
+    command('sql RUN "SELECT * FROM failure_delivery"', SPARK),
     command("plot RUN --over distance", SPARK),
     command("explain RUN 2.1.3", OUTCOMES),
     command("explain RUN", OUTCOMES),
@@ -117,6 +120,7 @@ STEPS = [
     command("analyse EARLIER/sample", SPARK, grows=False),
     command("compare EARLIER/study", RUNS, grows=False),
     command("trace generate random_waypoint TRACE.movements $MODEL", NUMPY, makes="TRACE"),
+    command("trace generate gauss_markov BOX.movements $BOX", NUMPY),
     command("trace inspect TRACE.movements --range 100", NUMPY),
     command("trace plot TRACE.movements --range 100", MATPLOTLIB),
     command("trace convert TRACE.movements POSITIONS.csv", NUMPY, makes="POSITIONS"),
@@ -166,6 +170,15 @@ def select(steps: list[Step], pattern: str) -> list[Step]:
     return selected
 
 
+def command_environment() -> dict[str, str]:
+    """Return an environment in which `roamcast` and `python` are those of this checkout."""
+    return os.environ | {
+        "PATH": os.pathsep.join([str(measured.ROOT), os.path.dirname(sys.executable), os.environ["PATH"]]),
+        "PYTHONPATH": str(measured.ROOT / "src"),
+        "JAVA_HOME": str(measured.ROOT / ".venv/java"),
+    }
+
+
 def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
     """Write the inputs, and return the environment of the steps."""
     small = SIZES["small"]
@@ -182,15 +195,13 @@ def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
         *_, last_released = (archive for archive in stored.archives(kind) if "-" in archive.name)
         stored.unpack(last_released, folder / "EARLIER")
     side = scenarios.side(size.trace_hosts)
-    return os.environ | {
-        "PATH": os.pathsep.join([str(measured.ROOT), os.path.dirname(sys.executable), os.environ["PATH"]]),
-        "PYTHONPATH": str(measured.ROOT / "src"),
-        "JAVA_HOME": str(measured.ROOT / ".venv/java"),
+    return command_environment() | {
         "TMPDIR": str(folder),  # for a Spark server of its own, because the user's would not be counted
         "ROAMCAST_SPARK_IDLE": "10",
         "ROAMCAST_CONTROL_SOCKET": str(folder / CONTROL),
         "SEED": str(seed),
         "SEEDS": f"{seed}-{seed + size.study_seeds // 2}",
+        "BOX": f"--hosts {size.trace_hosts} --duration 3600 --seed {seed} --set area=[{side},{side},100]",
         "MODEL": f"--hosts {size.trace_hosts} --duration 3600 --seed {seed} --set area=[{side},{side}]",
     }
 

@@ -8,7 +8,7 @@ def python(*lines: str) -> str:
 
 
 # Java's default compiler and collector would double the time of so short a session.
-_LIGHT_JAVA = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+LIGHT_JAVA = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 
 FLOORS = {
     "start Python": python("pass"),
@@ -18,7 +18,7 @@ FLOORS = {
         "from pyspark.sql import SparkSession",
         "os.environ['SPARK_LOCAL_IP'] = '127.0.0.1'",
         "builder = SparkSession.builder.config('spark.ui.enabled', 'false')",
-        f"builder.config('spark.driver.extraJavaOptions', '{_LIGHT_JAVA}')",
+        f"builder.config('spark.driver.extraJavaOptions', '{LIGHT_JAVA}')",
         "builder.getOrCreate().sql('SELECT 1').collect()",
     ),
     "orjson: parse the records": python(
