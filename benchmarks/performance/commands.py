@@ -42,9 +42,10 @@ class Size(NamedTuple):
     study_seeds: int  # for each of the two settings, whose runs are small
     trace_hosts: int  # for an hour
     events: int  # for `pub -l`
+    logged_messages: int  # for `import`
 
 
-SIZES = {"small": Size(10, 60, 2, 20, 100), "large": Size(40, 300, 10, 400, 5000)}
+SIZES = {"small": Size(10, 60, 2, 20, 100, 2000), "large": Size(40, 300, 10, 400, 5000, 200_000)}
 
 
 class Step(NamedTuple):
@@ -74,6 +75,7 @@ NUMPY = "import NumPy"
 SPARK = "PySpark: `SELECT 1`"
 OUTCOMES = "pandas: read `outcomes`"
 RUNS = "pandas: read `runs`"
+LOGS = "pandas: read the two logs"
 MATPLOTLIB = "Matplotlib: draw a line"
 TSHARK = "tshark: count conversations"
 BUILT_IN = "the same with built-in parts"
@@ -107,6 +109,8 @@ STEPS = [
     command("capture dissect RUN/captures/0.pcap", "tshark: print"),
     command("capture frames RUN", TSHARK),
     command("capture ingest RUN", TSHARK),
+    command("import --publications SENT.csv --receptions RECEIVED.csv --no-analysis --out IMPORTED", LOGS),
+    command("import --captures RUN/captures --no-analysis --out CAPTURED", TSHARK),
     command("sweep STUDY.toml --out STUDY", SPARK, makes="STUDY"),
     command("repeat STUDY", SPARK),
     command("advise base.toml --seeds $SEEDS", SPARK),
@@ -187,6 +191,7 @@ def prepare(folder: Path, size: Size, seed: int) -> dict[str, str]:
     (folder / "ROAMING.toml").write_text(scenarios.crowd(size.hosts, size.duration // 2, seed, scenarios.ROAMING))
     (folder / "GROUP.toml").write_text(scenarios.crowd(small.hosts, small.duration, seed) + scenarios.GROUP)
     traces.write_all(folder, size.trace_hosts, seed)
+    traces.write_logs(folder, size.hosts, size.logged_messages, seed)
     (folder / "base.toml").write_text(scenarios.crowd(small.hosts, small.duration, seed))
     seeds = f"{seed}-{seed + size.study_seeds - 1}"
     (folder / "STUDY.toml").write_text(f'base = "base.toml"\nseeds = "{seeds}"\ngrid.radio.range = [130, 150]\n')

@@ -33,6 +33,7 @@ FLOORS = {
         "import pandas, pyarrow.fs",
         "pandas.read_parquet('STUDY/runs.parquet', filesystem=pyarrow.fs.LocalFileSystem())",
     ),
+    "pandas: read the two logs": python("import pandas", "list(map(pandas.read_csv, ['SENT.csv', 'RECEIVED.csv']))"),
     "pandas: read the positions": python("import pandas", "pandas.read_csv('POSITIONS.csv')"),
     "pandas: read the contacts": python("import pandas", "pandas.read_csv('CONTACTS.csv')"),
     "pandas: read the workbook": python("import pandas", "pandas.read_excel('SAMPLE.xlsx', engine='calamine')"),

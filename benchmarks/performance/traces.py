@@ -1,4 +1,4 @@
-"""Random traces in the formats that Roamcast reads but does not write."""
+"""Random traces and logs in the formats that Roamcast reads but does not write."""
 
 from pathlib import Path
 
@@ -26,6 +26,18 @@ def write_all(folder: Path, hosts: int, seed: int) -> None:
     (folder / "SAMPLE.netanim.xml").write_text(_netanim(rows))
     (folder / "SAMPLE.ionrc").write_text(_contact_plan(rows, hosts))
     _range_test(rows).to_csv(folder / "SAMPLE.rangetest.csv", index=False)
+
+
+def write_logs(folder: Path, hosts: int, messages: int, seed: int) -> None:
+    """Write another system's SENT.csv and RECEIVED.csv for an hour. A tenth of the messages is lost."""
+    rng = np.random.default_rng(seed)
+    senders = rng.integers(hosts, size=messages)
+    destinations = (senders + rng.integers(1, hosts, size=messages)) % hosts
+    times = np.sort(rng.uniform(0, DURATION, messages))
+    sent = pd.DataFrame({"time": times, "host": senders, "id": range(messages), "destination": destinations})
+    received = pd.DataFrame({"time": times + rng.exponential(0.01, messages), "host": destinations, "id": sent["id"]})
+    sent.round(6).to_csv(folder / "SENT.csv", index=False)
+    received[rng.random(messages) >= 0.1].round(6).to_csv(folder / "RECEIVED.csv", index=False)
 
 
 def _netanim(rows: pd.DataFrame) -> str:
