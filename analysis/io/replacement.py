@@ -12,9 +12,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
+from roamcast.analysis.io import unfinished
 from roamcast.analysis.io.filesystem import move, remove, remove_tree, write_atomic
 from roamcast.analysis.io.run import SUMMARY_FILE, Run
-from roamcast.analysis.io.warehouse import DRAFTED, STAGING_PREFIX, SWEEP, RunTables, Warehouse
+from roamcast.analysis.io.warehouse import DRAFTED, SWEEP, RunTables, Warehouse
 
 
 class Outputs(NamedTuple):
@@ -68,8 +69,8 @@ def commit(run: Run, tables: RunTables, outputs: Outputs, superseded: Sequence[R
 
 def clean_up(warehouse: Warehouse) -> None:
     """Complete or discard the drafts that interrupted analyses have left. No other process may write meanwhile."""
-    for staging in list(warehouse.root.glob(f"{STAGING_PREFIX}*")):
-        _clean_up(warehouse.partition(staging.name.removeprefix(STAGING_PREFIX)))
+    for tables in warehouse.with_staging():
+        _clean_up(tables)
 
 
 def _clean_up(tables: RunTables) -> None:
@@ -86,7 +87,7 @@ def _move_files(tables: RunTables, files: Mapping[str, Sequence[str]]) -> None:
         if table not in files:
             remove_tree(tables.folder(table))
             continue
-        for path in list(tables.folder(table).glob("*")):
+        for path in unfinished.contents(tables.folder(table)):
             if path.name not in files[table]:
                 remove(path)
     for table in files:

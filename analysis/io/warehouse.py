@@ -111,8 +111,14 @@ class Warehouse:
             for path in unfinished.contents(folder):
                 if path.name != f"run_id={kept.run_id}":
                     remove(path)
-        for staging in set(self.root.glob(f"{STAGING_PREFIX}*")) - {kept.staging}:
-            remove_tree(staging)
+        for tables in self.with_staging():
+            if tables.run_id != kept.run_id:
+                remove_tree(tables.staging)
+
+    def with_staging(self) -> list[RunTables]:
+        """Return the tables of each run whose analysis is running or was interrupted."""
+        folders = self.root.glob(f"{STAGING_PREFIX}*")
+        return [self.partition(folder.name.removeprefix(STAGING_PREFIX)) for folder in folders]
 
     def _folders(self) -> list[AnyPath]:
         return [table_folder(self.root, table) for table in _stored_tables(self.root)]

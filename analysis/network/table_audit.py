@@ -6,7 +6,7 @@ docs/concepts/stabilization.md explains the rules for blame.
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import partial, reduce
 from itertools import groupby
 from operator import or_
@@ -137,7 +137,7 @@ class TableReplay:
         self.routing.parents[node] = parent
         self._outdated = True
 
-    def edit(self, hop: TableHop, added: Iterable[str], removed: Iterable[str]) -> None:
+    def edit(self, hop: TableHop, added: Collection[str], removed: Collection[str]) -> None:
         if hop.link is None or not self.routing.floods:
             self._recorded.edit(hop, added, removed)
             self._touched.add(hop)
