@@ -72,7 +72,11 @@ class Client:
             advertise=scenario.node.advertisements == "on",
             trajectories=plan.movement.trajectories,
             down=downtime,
+            reboots=plan.churn.reboots(),
         )
+        for change in changes:
+            if change.reboot:
+                self._clock.call_at(change.at, partial(self.disk.power_off, change.at))
         self._corrupter = Corrupter(self._clock, scenario, [host], self._running.get)
 
     def attach(self, broker: Broker | RoamingNode, env: HostEnvironment) -> None:

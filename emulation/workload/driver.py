@@ -9,17 +9,20 @@ from typing import Any, Protocol
 
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.workload import advertisements, flows, members, schedule
+from roamcast.emulation.workload.checkpoint import EmulatedCheckpoint
 from roamcast.emulation.workload.plan import Event, flow_events, generate, kind_names, logged_event, table_events
 from roamcast.emulation.workload.positions import PositionSource
 from roamcast.mobility import Trajectory
 from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.filters import Filter, parse
 from roamcast.node.layers.durable.subscriber import Update
+from roamcast.node.schema.record_values import RESUMING_CLIENT_PREFIX
 from roamcast.node.types import EventId
 from roamcast.node.wire.codec import AnyEvent
 from roamcast.node.wire.options import NO_OPTIONS
 from roamcast.topologies.scenario.inputs.churn import Spans, is_down
 from roamcast.topologies.scenario.inputs.publications import Publication
+from roamcast.topologies.scenario.schema.faults import HostFault
 from roamcast.topologies.scenario.schema.workload import Workload
 
 CLIENT = "app"
@@ -63,13 +66,15 @@ class Driver:
         advertise: bool = False,
         down: Spans | None = None,
         trajectories: Sequence[Trajectory] = (),
+        reboots: Sequence[HostFault] = (),
     ) -> None:
         """Schedule the workload of `hosts` hosts until `end` (s).
 
         `broker_of(host)` returns the host's broker, or None while the host is down. `only` selects the hosts of this
         process. `log` has publications to replay, sorted by time. With `advertise`, publishers advertise their events.
         `down` suppresses publications even if a stop signal has not reached the node yet.
-        `trajectories` supplies the hosts' positions, if the workload needs them.
+        `trajectories` supplies the hosts' positions, if the workload needs them. `reboots` are the stops and crashes
+        that switch a host off.
         """
         self.counts = LocalCounts() if counts is None else counts
         self._clock = clock
@@ -80,7 +85,11 @@ class Driver:
         self._filters: dict[int, dict[Filter, tuple[str, float]]] = {host: {} for host in driven}  # text, start time
         self._catches_up = workload.catch_up
         self._max_wait = workload.max_wait
-        self._checkpoints: dict[int, Checkpoint] = {}  # of the hosts that have started
+        self._checkpoints: dict[int, EmulatedCheckpoint] = {}  # of the hosts that have started
+        # The prefix tells the analysis that events may come again, as they do after a power cut.
+        self._client = RESUMING_CLIENT_PREFIX + CLIENT if workload.catch_up and reboots else CLIENT
+        for fault in reboots:
+            self._at(fault.at, self._power_off, fault)
         self._advertising = advertise
         self._advertised: dict[int, Counter[Filter]] = {host: Counter() for host in driven}  # reference counts
         self._positions: dict[int, PositionSource] = {}
@@ -129,17 +138,21 @@ class Driver:
         """Attach the client to a broker that has just started, and renew subscriptions and advertisements."""
         if self._positions:
             self._positions[host].update(broker)
-        broker.attach(CLIENT, partial(self._deliver, host))
+        broker.attach(self._client, partial(self._deliver, host))
         if self._catches_up:
-            checkpoint = self._checkpoints.setdefault(host, Checkpoint())
-            broker.resume(CLIENT, partial(self._on_update, host, checkpoint), self._max_wait)
+            checkpoint = self._checkpoints.setdefault(host, EmulatedCheckpoint(self._clock.now))
+            broker.resume(self._client, partial(self._on_update, host, checkpoint), self._max_wait)
             for cursor in checkpoint.cursors.values():
-                broker.seek(CLIENT, cursor)
-            broker.grant(CLIENT, UNLIMITED_CREDIT)
+                broker.seek(self._client, cursor)
+            broker.grant(self._client, UNLIMITED_CREDIT)
         for text, _ in self._filters[host].values():
             self._register(host, broker, text)
         for advertisement in +self._advertised[host]:
-            broker.advertise(CLIENT, advertisement)
+            broker.advertise(self._client, advertisement)
+
+    def _power_off(self, fault: HostFault) -> None:
+        if fault.host in self._checkpoints:
+            self._checkpoints[fault.host].power_off(is_clean=fault.action == "stop")
 
     def _add_source(
         self, host: int, events: Iterator[Event], begin: float, make_advertisement: Callable[[], Filter]
@@ -194,10 +207,10 @@ class Driver:
 
     def _register(self, host: int, broker: Any, text: str) -> None:
         if (checkpoint := self._checkpoints.get(host)) is None:
-            broker.subscribe(CLIENT, text)
+            broker.subscribe(self._client, text)
             return
-        subscription = broker.subscribe(CLIENT, text, checkpoint.subscriptions.get(str(_parse(text))))
-        checkpoint.subscribed(str(subscription), broker.durable.subscriber(CLIENT).start_of(subscription))
+        subscription = broker.subscribe(self._client, text, checkpoint.subscriptions.get(str(_parse(text))))
+        checkpoint.subscribed(str(subscription), broker.durable.subscriber(self._client).start_of(subscription))
 
     def _unsubscribe(self, host: int, text: str) -> None:
         self._filters[host].pop(_parse(text), None)
@@ -205,14 +218,15 @@ class Driver:
             self._checkpoints[host].unsubscribed(str(_parse(text)))
         broker = self._broker_of(host)
         if broker is not None:
-            broker.unsubscribe(CLIENT, text)
+            broker.unsubscribe(self._client, text)
 
     def _advertise(self, host: int, advertisement: Filter, delta: int) -> None:
         """Change an advertisement's reference count, and withdraw the advertisement at zero."""
         self._advertised[host][advertisement] += delta
         broker = self._broker_of(host)
         if broker is not None:
-            (broker.advertise if self._advertised[host][advertisement] else broker.unadvertise)(CLIENT, advertisement)
+            change = broker.advertise if self._advertised[host][advertisement] else broker.unadvertise
+            change(self._client, advertisement)
 
     def _publish(self, host: int, event: Event) -> None:
         broker = self._broker_of(host)
@@ -220,7 +234,7 @@ class Driver:
             if self._positions:
                 self._positions[host].update(broker)
             options = () if event.options == NO_OPTIONS else (event.options,)
-            broker.publish(CLIENT, event.attributes, event.payload, *options)
+            broker.publish(self._client, event.attributes, event.payload, *options)
             self.counts.published += 1
 
     def _deliver(self, host: int, event: AnyEvent | EventId) -> None:

@@ -81,7 +81,7 @@ class CheckpointFile(Checkpoint):
             self._execute("REPLACE INTO subscriptions VALUES (?, ?)", filter, start)
             with self._errors(), self._database:
                 self._date(filter, start)
-            self._execute("PRAGMA wal_checkpoint")  # syncs; without its start, a subscription would lose its backlog
+            self._sync()  # without its start, a subscription would lose its backlog
         super().subscribed(filter, start)
 
     def unsubscribed(self, filter: str) -> None:
@@ -107,6 +107,9 @@ class CheckpointFile(Checkpoint):
         if self.cursors.get(publisher) != cursor:
             self._execute("REPLACE INTO cursors VALUES (?, ?)", publisher, cursor)
         super().confirm(publisher, cursor)
+
+    def _sync(self) -> None:
+        self._execute("PRAGMA wal_checkpoint")
 
     def _forget(self, publisher: int) -> None:
         self._execute("DELETE FROM cursors WHERE publisher = ?", publisher)

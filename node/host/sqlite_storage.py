@@ -15,9 +15,19 @@ from roamcast.node.host.files import hide_from_others
 from roamcast.node.host.reactor import CallbackGroup
 from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
 from roamcast.node.host.worker_thread import WorkerThread
-from roamcast.node.storage import LOG, ROW_OVERHEAD, TABLES, Change, Committed, Opened, Put, Row, StorageError
+from roamcast.node.storage import (
+    CLOCK_INTERVAL,
+    LOG,
+    ROW_OVERHEAD,
+    TABLES,
+    Change,
+    Committed,
+    Opened,
+    Put,
+    Row,
+    StorageError,
+)
 
-CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
 PAGE_BYTES = 1024  # Bytes of a page. A commit writes whole pages, so small ones spare an SD card.
 DAMAGE_CODES = sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB
 MODE = 0o640  # Of a new database, which holds payloads. SQLite gives its other files the same mode.

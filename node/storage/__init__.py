@@ -17,6 +17,7 @@ HEADER = "header"  # the format of the rows, and the node that owns them
 TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, DELIVERED, HEADER
 MAX_KEY = 2**63 - 1
 ROW_OVERHEAD = 32  # Bytes that a row takes beside its data.
+CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
 
 
 class StorageError(Exception):

@@ -104,6 +104,7 @@ class ScenarioSimulation:
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
             trajectories=movement.trajectories,
+            reboots=schedule.reboots(),
         )
         self.simulation.started.append(self.workload.started)
         corrupter = Corrupter(clock, scenario, range(hosts), self.simulation.brokers.__getitem__)
@@ -135,6 +136,8 @@ class ScenarioSimulation:
             self._root_outages.start(fault.host)
         elif isinstance(fault, HostFault):
             getattr(self.simulation, fault.action)(fault.host)
+            if fault.reboot:
+                self.simulation.disks[fault.host].power_off(fault.at)
         else:
             getattr(self.simulation.medium.neighborhood, fault.action)(*fault.link)
 

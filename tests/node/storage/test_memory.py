@@ -49,3 +49,29 @@ def test_opening_counts_only_the_log_and_setting_aside_empties_all_tables():
     assert storage.open() == Opened(0.0, 260 + 5 * ROW_OVERHEAD, has_rebooted=False, was_damaged=False)
     assert storage.set_aside("another node's") == Opened(0.0, 0)
     assert keys(storage) == keys(storage, CARRIED) == []
+
+
+def test_a_reboot_restarts_the_uptime_and_continues_the_clock_from_its_last_save_or_row():
+    disk = Disk()
+    assert disk.open(1000.0) == Opened(0.0, 0)
+    disk.power_off(1130.0)  # the last save was at 1120 s
+    assert (disk.open(5000.0), disk.booted_at) == (Opened(1120.0, 0, has_rebooted=True), 5000.0)
+    assert disk.open(5010.0) == Opened(1120.0, 0)
+    disk.close(5025.0)
+    disk.power_off(5100.0)
+    assert disk.open(6000.0).clock_offset == 1145.0
+    disk.apply([Put(LOG, Row(1, 1150.0, b""))])
+    disk.power_off(6030.0)
+    assert disk.open(7000.0).clock_offset == 1150.0
+    assert MemoryStorage(disk, lambda: 7003.0, print).uptime() == 3.0
+
+
+def test_a_full_disk_fails_commits_and_drops_the_last_changes():
+    disk = Disk()
+    storage = MemoryStorage(disk, lambda: 0.0, lambda delay, action: action())
+    errors = []
+    for key, disk.is_full in enumerate([True, False, True], 1):
+        storage.commit([Put(LOG, Row(key, 0.0, b"x"))], errors.append)
+    storage.close([Put(LOG, Row(4, 0.0, b"x"))])
+    assert [error is None for error in errors] == [False, True, False]
+    assert [row.key for row in disk.tables[LOG]] == [2]

@@ -14,7 +14,7 @@ class RestartingNode(LoneNode):
         self._storage = self.env.storage
         self._host = self.env
         self._host.now = lambda: self.time - self._started_at
-        self._storage._uptime = lambda: self.time
+        self._storage._now = lambda: self.time
         self.boot()
 
     def boot(self):

@@ -239,3 +239,17 @@ def test_a_host_that_returns_to_an_idle_grid_gets_a_message_from_every_other_wit
 
     observe(topologies.build(scenario), record)
     assert publishers >= set(range(hosts)) - {absent}
+
+
+def test_after_a_power_cut_the_unsynced_events_come_again_and_violate_nothing(tmp_path):
+    tables = two_restarts(catch_up=True)
+    tables["faults"] = [{"at": 20, "host": 2, "action": "crash", "duration": 3, "reboot": True}]
+    tables["workload"]["publish"][0] |= {"every": 1, "until": 19.5}
+    run = runner.run(topologies.build(tables), tmp_path / "run")
+    delivered = [record["event"] for record in runs.of_kind(run, "delivered")]
+    assert len(set(delivered)) == 11
+    assert 0 < len(delivered) - 11 <= 6
+    numbers = analyse_run(run).numbers
+    assert (numbers["ratio_all"], numbers["safety_violations"]) == (1, 0)
+    journal = sorted(run.glob("journal*/*"))[2]
+    assert [record["event"] for record in replay(journal) if record["kind"] == "delivered"] == delivered

@@ -28,6 +28,10 @@ class Schedule(NamedTuple):
         changes = [change for change in (*self.presence, *self.faults) if isinstance(change, HostFault)]
         return sorted(changes, key=lambda change: change.at)
 
+    def reboots(self) -> list[HostFault]:
+        """Return the stops and crashes that switch a host off, sorted by time."""
+        return [change for change in self.host_changes() if change.reboot]
+
     def down(self) -> Spans:
         """Return the periods in which hosts are absent, down, or frozen without a later thaw.
 

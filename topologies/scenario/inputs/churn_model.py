@@ -42,14 +42,34 @@ class _Pareto(NamedTuple):
         return (self.shape - 1) * (rng.paretovariate(self.shape - 1) - 1)
 
 
-def _distribution(churn: Churn) -> _Weibull | _Pareto:
+class _Fixed:
+    """The constant 1."""
+
+    def period(self, rng: Random) -> float:
+        return 1.0
+
+    def residual(self, rng: Random) -> float:
+        return rng.random()
+
+
+def _distribution(churn: Churn) -> _Weibull | _Pareto | _Fixed:
     match churn.distribution:
+        case "fixed":
+            return _Fixed()
         case "exponential":
             return _Weibull(1.0)
         case "weibull":
             return _Weibull(churn.shape or 0.5)
         case "pareto":
             return _Pareto(churn.shape or 3.0)
+
+
+def _state_in_rhythm(uptime: float, downtime: float, phase: float) -> tuple[bool, float]:
+    """Return whether a host that wakes at `phase` is up at time 0, and the time of its first change. All are in s."""
+    since_waking = -phase % (uptime + downtime)
+    if since_waking < uptime:
+        return True, uptime - since_waking
+    return False, uptime + downtime - since_waking
 
 
 def draw_faults(churn: Churn, host: int, duration: float, seed: int, group: str | None = None) -> Iterator[HostFault]:
@@ -64,9 +84,11 @@ def draw_faults(churn: Churn, host: int, duration: float, seed: int, group: str 
     rng = Random(f"{seed}/churn/{host}" if group is None else f"{seed}/churn/group/{group}")
     distribution = _distribution(churn)
     is_up = rng.random() < churn.uptime / (churn.uptime + churn.downtime)
+    time = distribution.residual(rng) * (churn.uptime if is_up else churn.downtime)
+    if churn.phase is not None:
+        is_up, time = _state_in_rhythm(churn.uptime, churn.downtime, churn.phase)
     if not is_up:
         yield HostFault(at=0.0, host=host, action="stop")
-    time = distribution.residual(rng) * (churn.uptime if is_up else churn.downtime)
     while (at := round(time, 3)) < duration:
         if is_up:
             yield HostFault(at=at, host=host, action="crash" if rng.random() < churn.crash_share else "stop")

@@ -38,7 +38,7 @@ def choose_hosts(
 def host_faults(outage: Outage, hosts: Iterable[int], duration: float) -> Iterator[HostFault]:
     """Yield the stop or crash of each host, and its start if that comes before `duration` (s)."""
     for host in hosts:
-        yield HostFault(at=outage.at, host=host, action=outage.action)
+        yield HostFault(at=outage.at, host=host, action=outage.action, reboot=outage.reboot)
         if outage.end < duration:
             yield HostFault(at=outage.end, host=host, action="start")
 

@@ -1,11 +1,12 @@
-"""[churn]: hosts that go down and return at random, or as in a measured trace."""
+"""[churn]: hosts that go down and return at random, in a fixed rhythm, or as in a measured trace."""
 
 from typing import Annotated, Literal
 
 from pydantic import Field
 
 from roamcast.mobility.io.options import TableOptions
-from roamcast.topologies.scenario.schema.base import AsTuple, Hosts, Moment, Positive, Section, Share
+from roamcast.topologies.scenario.schema.base import AsTuple, Hosts, Moment, NotNegative, Positive, Section, Share
+from roamcast.topologies.scenario.schema.faults import REBOOT
 
 SESSIONS = "sessions.csv"  # the copy of churn.trace in a run directory
 
@@ -18,8 +19,11 @@ class _ChurnKeys(Section):
         description="s: mean time that a host stays up, or `inf` for no churn; required without a trace",
     )
     downtime: Positive | None = Field(None, description="s: mean time that a host stays down; required without a trace")
-    distribution: Literal["exponential", "weibull", "pareto"] = Field(
-        "exponential", description="the distribution of both times"
+    distribution: Literal["exponential", "weibull", "pareto", "fixed"] = Field(
+        "exponential", description='the distribution of both times; "fixed" gives a rhythm of exactly these times'
+    )
+    phase: NotNegative | None = Field(
+        None, description='s: with "fixed", a time at which all hosts wake; by default drawn for each host'
     )
     shape: float | None = Field(
         None,
@@ -43,6 +47,7 @@ class _ChurnKeys(Section):
     crash_share: Share = Field(
         1.0, description="the probability that a host crashes instead of stopping cleanly, unless the trace says which"
     )
+    reboot: bool = Field(False, description=f"at each departure, {REBOOT}")
     hosts: Hosts | None = Field(
         None, description="the affected hosts, by id, name or group; by default all that are not the `host` of a fault"
     )
@@ -52,4 +57,4 @@ class _ChurnKeys(Section):
 
 
 class Churn(TableOptions, _ChurnKeys):
-    """[churn]: each host alternates between uptime and downtime, drawn at random or read from a trace."""
+    """[churn]: each host alternates between uptime and downtime, fixed, drawn at random or read from a trace."""

@@ -8,6 +8,8 @@ from pydantic import BeforeValidator, Discriminator, Field, Tag
 
 from roamcast.topologies.scenario.schema.base import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 
+REBOOT = "the host is switched off, so it loses its clock, and after a crash its unsynced writes"
+
 
 class HostFault(Section):
     """[[faults]] with `host`: a host changes its state. A "stop" or a "crash" may have a `duration` (s)."""
@@ -20,6 +22,7 @@ class HostFault(Section):
     state_from: NotNegative | None = Field(
         None, description='s: with "start", the node comes back with the routing table that it had at this time'
     )
+    reboot: bool = Field(False, description=f'with "stop" or "crash": {REBOOT}')
 
 
 class Outage(Section):
@@ -33,6 +36,7 @@ class Outage(Section):
     group: str | None = Field(None, description="the members of this group")
     root: bool = Field(False, description="the host that is then the root of the largest tree")
     duration: Positive | None = Field(None, description="s: the hosts start again after this time; by default never")
+    reboot: bool = Field(False, description=f"{REBOOT}; not with `root`")
 
     @property
     def end(self) -> float:

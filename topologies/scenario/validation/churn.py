@@ -20,9 +20,12 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     """Check the shape, the hosts and the size of the schedule."""
     if (churn := scenario.churn) is None:
         return
-    if churn.shape is not None and churn.distribution == "exponential":
+    if churn.phase is not None and churn.distribution != "fixed" and churn.trace is None:
+        hint = 'leave it out, or set churn.distribution to "fixed"'
+        yield "churn.phase", f"{churn.phase:g} for the {churn.distribution} distribution", hint
+    if churn.shape is not None and churn.distribution in ("exponential", "fixed"):
         hint = 'leave it out, or set churn.distribution to "weibull" or "pareto"'
-        yield "churn.shape", f"{churn.shape:g} for the exponential distribution", hint
+        yield "churn.shape", f"{churn.shape:g} for the {churn.distribution} distribution", hint
     if churn.shape is not None and churn.distribution == "pareto" and churn.shape < MIN_PARETO_SHAPE:
         yield "churn.shape", f"{churn.shape:g} for the Pareto distribution", f"expected at least {MIN_PARETO_SHAPE}"
     for name in churn.together or ():

@@ -44,6 +44,8 @@ def check(scenario: Scenario) -> Iterator[Finding]:
                 )
         else:
             yield from check_id(f"faults[{k}].host", fault.host, count)
+            if fault.reboot and fault.action not in ("stop", "crash"):
+                yield f"faults[{k}].reboot", f'true with action = "{fault.action}"', 'give it to a "stop" or a "crash"'
             if fault.action in ("freeze", "thaw") and scenario.run.world == "sim":
                 yield f"faults[{k}].action", f'"{fault.action}" in world "sim"', 'use run.world = "netns", or "crash"'
             elif fault.action in ("freeze", "thaw") and scenario.hosts.is_started_by_hand(fault.host):
@@ -58,6 +60,8 @@ def _check_outage(key: str, outage: Outage, scenario: Scenario) -> Iterator[Find
         yield f"{key}.root", "a share or a group as well", "give the root a fault of its own"
     elif not outage.root and not is_drawn:
         yield f"{key}.root", "false, so the fault names no host", "give true, a share or a group"
+    if outage.root and outage.reboot:
+        yield f"{key}.reboot", "true for the root", "leave it out, or give a host"
     if outage.group is not None:
         yield from check_group_name(f"{key}.group", outage.group, scenario)
     if outage.root and scenario.hosts.ports and scenario.run.world != "sim":

@@ -105,7 +105,7 @@ class DurableWorld(RadioWorld):
         self.incarnations[host, epoch] = count
         if host in self._booted_at:
             plain_open = env.storage.open
-            env.storage._uptime = lambda: self.time - self._booted_at[host]
+            env.storage.uptime = lambda: self.time - self._booted_at[host]
             env.storage.open = lambda: plain_open()._replace(clock_offset=self._clock_offsets[host], has_rebooted=True)
         if host in self._devices:
             return RoamingNode(host, epoch, config, env, decode, bytes([host]) * TOKEN_BYTES)

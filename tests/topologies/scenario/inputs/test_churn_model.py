@@ -101,3 +101,50 @@ def test_a_host_that_is_down_throughout_never_starts():
 def test_invalid_tables_are_refused(keys, message):
     with pytest.raises(ScenarioError, match=message):
         chain({"churn": TIMES | keys, "faults": [{"at": 9, "host": 1, "action": "stop"}]})
+
+
+@pytest.mark.parametrize(
+    ("phase", "times"),
+    [(5, [0, 5, 7, 25, 27]), (45, [0, 5, 7, 25, 27]), (0, [2, 20, 22]), (19, [1, 19, 21]), (18, [0, 18, 20])],
+)
+def test_a_fixed_rhythm_wakes_at_its_phase(phase, times):
+    rhythm = Churn(distribution="fixed", uptime=2, downtime=18, phase=phase)
+    faults = list(draw_faults(rhythm, 3, 30, seed=1))
+    assert [fault.at for fault in faults] == times
+    assert [fault.action == "start" for fault in faults] == [index % 2 == 1 for index in range(len(times))]
+
+
+def test_without_a_phase_each_host_has_its_own_and_all_are_equally_likely():
+    rhythm = Churn(distribution="fixed", uptime=2, downtime=18)
+    phases = []
+    for host in range(300):
+        starts = [fault.at for fault in draw_faults(rhythm, host, 100, seed=1) if fault.action == "start"]
+        assert np.diff(starts) == pytest.approx(20, abs=0.002)
+        phases.append(starts[0])
+    assert stats.kstest(phases, stats.uniform(0, 20).cdf).pvalue > ALPHA
+
+
+def test_reboot_marks_the_departures_of_churn_of_an_outage_and_of_a_single_fault():
+    rhythm = {"distribution": "fixed", "uptime": 4, "downtime": 100, "phase": 0, "hosts": [1], "reboot": True}
+    faults = [
+        {"at": 1, "host": 0, "action": "crash", "duration": 1, "reboot": True},
+        {"at": 3, "host": 0, "action": "crash"},
+        {"at": 5, "group": "last", "action": "stop", "duration": 1, "reboot": True},
+    ]
+    scenario = chain({"churn": rhythm, "faults": faults, "groups.last.hosts": [2]})
+    reboots = churn(scenario.all_faults(), scenario.movement()).reboots()
+    assert [(fault.at, fault.host) for fault in reboots] == [(1, 0), (4, 1), (5, 2)]
+
+
+@pytest.mark.parametrize(
+    ("overrides", "key"),
+    [
+        ({"churn": TIMES | {"phase": 3}}, "churn.phase"),
+        ({"churn": TIMES | {"distribution": "fixed", "shape": 2}}, "churn.shape"),
+        ({"faults": [{"at": 1, "host": 0, "action": "start", "reboot": True}]}, r"faults\[0\].reboot"),
+        ({"faults": [{"at": 1, "root": True, "action": "crash", "reboot": True}]}, r"faults\[0\].reboot"),
+    ],
+)
+def test_a_phase_a_shape_or_a_reboot_without_an_effect_is_refused(overrides, key):
+    with pytest.raises(ScenarioError, match=key):
+        chain(overrides)
