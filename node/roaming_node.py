@@ -14,6 +14,7 @@ from roamcast.node.core.roaming.node import BaseRoamingNode
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.evictions import EvictionNotices
+from roamcast.node.layers.carry.roaming import RoamingValues
 from roamcast.node.layers.durable.participant import DurableParticipant, Message
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
@@ -45,7 +46,14 @@ class RoamingNode(BaseRoamingNode):
         self.durable = DurableParticipant(
             self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
         )
-        self.install(self._create_stall_detection(), EvictionNotices(self.clients), self.durable, self.signatures)
+        self.install(
+            self._create_stall_detection(),
+            EvictionNotices(self.clients),
+            # A publication gets its revision, is logged, and is signed, in this order.
+            RoamingValues(self),
+            self.durable,
+            self.signatures,
+        )
 
     @property
     def brokers(self) -> BrokerSelector:

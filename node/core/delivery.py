@@ -13,6 +13,7 @@ from roamcast.node.core.roaming.sessions import Sessions
 from roamcast.node.core.routing.local_clients import LocalClients
 from roamcast.node.filters import Attributes
 from roamcast.node.wire.events import AnyEvent, untagged
+from roamcast.node.wire.stamp import with_wait
 
 
 class EventDelivery:
@@ -41,7 +42,9 @@ class EventDelivery:
             if self._has_expired(event, published_at):
                 return False
             for layer in self._dating_layers:
-                published_at = layer.publication_time(published_at)
+                dated = layer.publication_time(published_at)
+                event = with_wait(event, dated - published_at)
+                published_at = dated
         known_new = False
         for layer in self._deciding_layers:
             is_new = layer.is_new_for(client, event)

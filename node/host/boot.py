@@ -22,3 +22,8 @@ def is_clock_synchronized() -> bool:
     """Return whether NTP or GPS disciplines the wall clock."""
     # A zeroed struct makes the call read-only.
     return ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(512)) not in (-1, TIME_ERROR)
+
+
+def synchronized_time() -> float | None:
+    """Return the Unix time, or None unless the wall clock is synchronized."""
+    return time.time() if is_clock_synchronized() else None

@@ -12,7 +12,7 @@ import trio
 from roamcast.node.core.link.endpoint import COUNTER_LIMIT
 from roamcast.node.environment import Environment
 from roamcast.node.host import print_status
-from roamcast.node.host.boot import boot_id, uptime
+from roamcast.node.host.boot import boot_id, synchronized_time, uptime
 from roamcast.node.host.control.status import Totals
 from roamcast.node.host.network.gateway import GatewayTransport
 from roamcast.node.host.network.udp import Receiver, UdpTransport
@@ -75,7 +75,7 @@ class HostEnvironment(Environment):
     ) -> None:
         super().__init__(
             random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(128)}"),
-            MemoryStorage(Disk(), uptime, self.call_later),  # a host with a state file replaces it
+            MemoryStorage(Disk(), uptime, self.call_later, synchronized_time),  # a host with a state file replaces it
         )
         self.epoch = epoch
         self.transport = transport

@@ -10,7 +10,7 @@ from time import monotonic
 
 from roamcast.migrations import node_log
 from roamcast.node.host import print_status
-from roamcast.node.host.boot import boot_id, uptime
+from roamcast.node.host.boot import boot_id, synchronized_time, uptime
 from roamcast.node.host.files import hide_from_others
 from roamcast.node.host.reactor import CallbackGroup
 from roamcast.node.host.set_aside import DAMAGED, FOREIGN, set_aside
@@ -114,6 +114,9 @@ class SqliteStorage:
 
     def uptime(self) -> float:
         return uptime()
+
+    def date(self) -> float | None:
+        return synchronized_time()
 
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         assert self._reader is not None

@@ -109,4 +109,4 @@ class Signatures(Layer):
 
 def _signed_data(event: AnyEvent, group: Key, key_hint: bytes) -> bytes:
     network = blake2s(key=group.secret, person=b"events").digest()
-    return network + wire.encode_message(untagged(event)._replace(hop_count=0, signature=key_hint))
+    return network + wire.encode_message(untagged(event)._replace(hop_count=0, signature=key_hint, stamp=b""))

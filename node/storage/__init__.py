@@ -13,8 +13,9 @@ TRUNCATION = "truncation"  # the end of the part that the log no longer has
 EXPIRY = "expiry"  # the lifetimes (ms) of the log's payloads, under the same keys
 CARRIED = "carried"  # carried events and retained values
 DELIVERED = "delivered"  # the latest event that local clients got from each publisher
+PARTS = "parts"  # the parts of large events that durable subscribers have fetched so far
 HEADER = "header"  # the format of the rows, and the node that owns them
-TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, DELIVERED, HEADER
+TABLES = LOG, EPOCHS, TRUNCATION, EXPIRY, CARRIED, DELIVERED, PARTS, HEADER
 MAX_KEY = 2**63 - 1
 ROW_OVERHEAD = 32  # Bytes that a row takes beside its data.
 CLOCK_INTERVAL = 60.0  # Seconds between two saves of the clock, which a power cut can set back by as much.
@@ -73,6 +74,9 @@ class Storage(Protocol):
 
     def uptime(self) -> float:
         """Return the real seconds since the host booted, including any time in suspend."""
+
+    def date(self) -> float | None:
+        """Return the Unix time, or None unless the host's clock is synchronized."""
 
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         """Return the committed rows after a key, up to the row that reaches `max_bytes`. Raises StorageError."""

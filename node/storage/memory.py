@@ -75,14 +75,19 @@ class Disk:
 class MemoryStorage:
     """Implements `Storage` for one incarnation, whose `call_later` must run no action after a crash.
 
-    `now` returns the seconds since the host's first boot.
+    `now` returns the seconds since the host's first boot. By default, the host's wall clock is not synchronized.
     """
 
     def __init__(
-        self, disk: Disk, now: Callable[[], float], call_later: Callable[[float, Callable[[], None]], object]
+        self,
+        disk: Disk,
+        now: Callable[[], float],
+        call_later: Callable[[float, Callable[[], None]], object],
+        date: Callable[[], float | None] = lambda: None,
     ) -> None:
         self._disk = disk
         self._now = now
+        self._date = date
         self._call_later = call_later
         self._in_progress: Sequence[Change] = ()
 
@@ -96,6 +101,9 @@ class MemoryStorage:
 
     def uptime(self) -> float:
         return self._now() - self._disk.booted_at
+
+    def date(self) -> float | None:
+        return self._date()
 
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         rows = self._disk.tables[table]

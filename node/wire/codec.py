@@ -135,7 +135,7 @@ def forwarded(event: Event | TaggedEvent) -> Event | TaggedEvent:
         return event._replace(hop_count=min(hops, _MAX_HOP_COUNT))
     onward = Event(
         event.source, event.epoch, event.sequence, event.published, hops,
-        event.attributes, event.payload, event.signature, event.options, event.silences,
+        event.attributes, event.payload, event.signature, event.options, event.silences, event.stamp,
     )  # fmt: skip
     if encoded := event.encoded:
         pos = _EVENT_FIELDS_OFFSET

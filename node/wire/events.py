@@ -96,9 +96,8 @@ def untagged(event: AnyEvent) -> wire.Event:
     """Return the event without recovery data, as clients receive it."""
     if isinstance(event, wire.Event):
         return event
-    return wire.Event(
-        *key_of(event), event.hop_count, event.attributes, event.payload, event.signature, event.options, event.silences
-    )
+    optional = event.signature, event.options, event.silences, event.stamp
+    return wire.Event(*key_of(event), event.hop_count, event.attributes, event.payload, *optional)
 
 
 def size_of(event: AnyEvent) -> int:

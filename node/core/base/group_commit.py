@@ -77,6 +77,10 @@ class Database:
         """Return the real seconds since the host booted."""
         return self._env.storage.uptime()
 
+    def date(self) -> float | None:
+        """Return the Unix time, or None unless the host's clock is synchronized."""
+        return self._env.storage.date()
+
     def now(self) -> float:
         """Return the time (real s) for rows, which stands still while the host is off."""
         return self.uptime() + self._clock_offset

@@ -64,7 +64,10 @@ class Layer(Component):
 
     # ---- the routing
     def routed(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
-        """Called for each event that is new to the routing, under any strategy."""
+        """Called for each event that is new to the routing, under any strategy.
+
+        At a roaming client, it is called for each copy of an event with options.
+        """
 
     def forwarding(
         self, event: AnyEvent, published_at: float | None, in_link: LinkId | None, links: list[LinkId]
@@ -105,6 +108,10 @@ class Layer(Component):
         """Return whether a client is to get an event, or None to leave that to its duplicate filter."""
         return None
 
+    def retained_value(self, key: str) -> AnyEvent | None:
+        """Return the node's value or tombstone for a key, if the layer keeps one."""
+        return None
+
     def greeting(self) -> list[wire.Message]:
         """Return the messages with which a broker begins to serve a roaming client."""
         return []
@@ -115,8 +122,11 @@ class Layer(Component):
     def session_missed(self, hop: str, filters: list[Filter], since: float) -> None:
         """Called, maybe repeatedly, if the events that were buffered for a roaming client since a time are missing."""
 
-    def admitted(self) -> None:
-        """Called at a roaming client when its broker serves it, before its waiting publications leave."""
+    def admitted(self, absence: float) -> None:
+        """Called at a roaming client when its broker serves it, before its waiting publications leave.
+
+        `absence` is the time for which it had no broker, which is infinite at the start.
+        """
 
     # ---- a planned stop
     def begin_stop(self) -> None:

@@ -12,7 +12,7 @@ from roamcast.node import wire
 
 TAG = 22
 REQUIRED_FIELDS = "source", "epoch", "sequence", "published", "hop_count", "attributes", "payload"
-FIELDS = *REQUIRED_FIELDS, "signature", "options", "silences"
+FIELDS = *REQUIRED_FIELDS, "signature", "options", "silences", "stamp"
 
 
 def encode(event: wire.Event) -> bytes:

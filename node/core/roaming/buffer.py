@@ -19,6 +19,7 @@ from roamcast.node.environment import Runtime
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import BufferedEvent, EventVersion, record_fields, version_of
 from roamcast.node.wire.options import options_of
+from roamcast.node.wire.stamp import with_wait
 
 WINDOW_BYTES = 16384  # a flow pauses while this many are unacknowledged
 MAX_OVERTAKEN = 1024  # events of paused flows that another may pass; well within the window of a duplicate filter
@@ -31,10 +32,11 @@ type DropCallback = Callable[[list["Entry"], str], object]  # receives the dropp
 class Entry:
     """A buffered event. Stored encoded, because decoded attributes can take many times the memory."""
 
-    __slots__ = ("_encoded", "published_at", "flow", "late", "lifetime", "message", "serial", "since")
+    __slots__ = ("_encoded", "_entered_at", "published_at", "flow", "late", "lifetime", "message", "serial", "since")
 
     def __init__(self, buffered: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(buffered.event)
+        self._entered_at = since  # s, which no merge renews
         self.published_at = buffered.published_at
         self.lifetime = options_of(buffered.event).lifetime  # s
         self.since = since  # s, when it entered the buffer
@@ -68,6 +70,12 @@ class Entry:
     @property
     def buffered(self) -> BufferedEvent:
         return BufferedEvent(self.event, self.published_at)
+
+    def to_message(self, now: float) -> wire.Event | wire.Late:
+        """Return the event for sending. A retained one without an age states how long it has waited."""
+        if self.published_at is None:
+            return with_wait(self.event, now - self._entered_at)
+        return self.buffered.to_message(now)
 
 
 class Buffer:

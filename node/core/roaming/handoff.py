@@ -110,7 +110,7 @@ def event_batch(
     events: list[wire.Event | wire.Late] = []
     size = 0
     for entry in entries[start : start + BATCH_EVENTS]:
-        event = entry.buffered.to_message(now)
+        event = entry.to_message(now)
         size += len(wire.encode_message(event))
         if events and size > max_bytes:
             break
@@ -126,7 +126,7 @@ def entries_of(batch: Iterable[wire.Message], sender: NodeId, node: LocalNode) -
             continue
         buffered = unwrap_event(event, node.env.now())
         if buffered is not None:
-            entries.append(Entry(buffered))
+            entries.append(Entry(buffered, node.env.now()))
     return entries
 
 

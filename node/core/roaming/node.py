@@ -1,5 +1,6 @@
 """The client's side of moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4)."""
 
+import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import auto
@@ -172,6 +173,7 @@ class BaseRoamingNode(Node):
             relay.set_handlers(transport.router.relay_handlers)
             self._hop_handlers.update(relay.hop_handlers)
         self._layer_handlers: LinkHandlers = {}
+        self._deciding_layers = self.endpoint.layers.with_hook("is_new_for")
         self._link_handlers: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._on_ready,
             wire.Settled: self._on_settled,
@@ -308,7 +310,9 @@ class BaseRoamingNode(Node):
         """Ignore early data, which the broker retransmits."""
 
     def deliver(self, client: str, event: wire.Event, published_at: float | None, overtaken: bool) -> None:
-        self.clients.deliver(client, event, published_at, overtaken=overtaken)
+        verdicts = [layer.is_new_for(client, event) for layer in self._deciding_layers] if event.options else []
+        if False not in verdicts:
+            self.clients.deliver(client, event, published_at, overtaken=overtaken, known_new=True in verdicts)
 
     def denied(self, keys: Iterable[bytes]) -> None:
         if self.broker is None:
@@ -323,11 +327,13 @@ class BaseRoamingNode(Node):
         """Return whether publishers should slow down, because events pile up here."""
         return self.links.is_congested()
 
-    def send_to_broker(self, message: wire.Message) -> None:
-        """Send a layer's message over the channel, if that is open and has room."""
+    def send_to_broker(self, message: wire.Message) -> bool:
+        """Send a layer's message over the channel. Return False unless that is open and has room."""
         attachment = self._attachment
-        if attachment is not None and attachment.is_open and self.links.accepts_control(attachment.link):
-            self.links.send([attachment.link], message)
+        if attachment is None or not attachment.is_open or not self.links.accepts_control(attachment.link):
+            return False
+        self.links.send([attachment.link], message)
+        return True
 
     # ---- attaching
     def _poll(self) -> None:
@@ -491,8 +497,9 @@ class BaseRoamingNode(Node):
                 timed_out=message.waited,
                 seconds=seconds,
             )
+            absence = math.inf if self._left_at is None else attachment.since - self._left_at
             for layer in self.endpoint.layers:
-                layer.admitted()
+                layer.admitted(absence)
             self.uplink.serve()
 
     def _on_settled(self, attachment: Attachment, message: wire.Settled) -> None:

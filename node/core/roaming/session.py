@@ -94,9 +94,11 @@ class Session:
 
         `published_at` (s) is set for a delayed event, so that the client can check its subscriptions of that time.
         `late` means that newer events of the publisher may have been delivered already.
+        A stored retained value always goes, because only the client knows which of its programs have it.
         """
         version = version_of(event)
-        if version in self._recent or event.source == self.client:
+        is_known = version in self._recent or event.source == self.client
+        if is_known and (published_at is None or options_of(event).key is None):
             return False
         self._recent.put(version, None)
         self.buffer.expire(self._env.now())
@@ -151,7 +153,7 @@ class Session:
             if self.buffer.drop_if_outlived(entry, self._env.now()):
                 continue
             self._serial += 1
-            event = entry.buffered.to_message(self._env.now())
+            event = entry.to_message(self._env.now())
             queued = self._channels.enqueue([self.link], wire.HandOut(self._serial, entry.late, event))
             self.buffer.sent(entry, self._serial, queued)
 

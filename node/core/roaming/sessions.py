@@ -340,8 +340,9 @@ class Sessions(Component):
             admitted.append(subscription)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
-            for layer in self._layers:
-                layer.subscribed(session.hop, admitted, False)
+        if held := [subscription for key, subscription in wanted.items() if key in session.filters]:
+            for layer in self._layers:  # a filter that comes again may have a further subscriber
+                layer.subscribed(session.hop, held, False)
         for subscription in admitted:
             self._watcher(session.hop, subscription, True)
         if session.is_registering:

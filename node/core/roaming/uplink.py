@@ -18,7 +18,6 @@ from roamcast.node.core.routing.table import SubscriptionTable, batches
 from roamcast.node.filters import Filter
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import BufferedEvent, age_of, id_of, key_of
-from roamcast.node.wire.options import options_of
 
 FRAMING_BYTES = 8  # upper bound on the overhead of WANT per filter
 RETRY_BEACONS = 10  # beacon intervals between requests for denied filters
@@ -37,6 +36,7 @@ class Uplink:
         config = endpoint.config
         self._channels = channels
         self._delivery = delivery
+        self._observing_layers = endpoint.layers.with_hook("routed")
         self._table = SubscriptionTable()
         self._seen = SeenEvents(self._env.now, config.signatures)
         self._outbox = Buffer(config, self._record_dropped)
@@ -134,10 +134,10 @@ class Uplink:
 
     # ---- local clients
     def subscribe(self, client: str, subscription: Filter) -> None:
-        is_new = not self._table.hops_of(subscription.hash) or subscription.hash in self._denied
+        """Request a filter, even if another client has it, since the broker then sends its retained values."""
         self._denied.pop(subscription.hash, None)
         self._table.add(client, subscription)
-        if is_new and self._link is not None and self._admit([subscription]):
+        if self._link is not None and (subscription.hash in self._requested or self._admit([subscription])):
             self._announce(self._link, wire.Want((subscription,)))
 
     def unsubscribe(self, client: str, key: bytes) -> None:
@@ -153,23 +153,26 @@ class Uplink:
             self.unsubscribe(client, key)
 
     def publish(self, event: wire.Event) -> None:
-        self.receive(BufferedEvent(event))
+        self.receive(BufferedEvent(event), published_here=True)
         self._outbox.expire(self._env.now())
         self._outbox.add(BufferedEvent(event), self._env.now())
         self._send_publications()
 
-    def receive(self, buffered: BufferedEvent, late: bool = False) -> bool:
+    def receive(self, buffered: BufferedEvent, late: bool = False, published_here: bool = False) -> bool:
         """Deliver an event to the matching clients. Return False for a duplicate.
 
-        A durable subscriber may lack a stored event that the client has seen, so its own cursor decides.
+        One client may lack a stored event that the node has seen, so that client's cursor or filter decides.
         """
         event, published_at = buffered
         is_new = self._seen.add_if_new(*key_of(event), published_at)
-        is_stored_event = published_at is not None and not options_of(event).is_value
-        if is_new or is_stored_event:
-            _, clients = self._table.match(event.attributes)
-            for client in clients:
-                self._delivery.deliver(client, event, published_at, late)
+        if not is_new and published_at is None:
+            return False
+        if event.options:
+            for layer in self._observing_layers:
+                layer.routed(event, published_at, published_here)
+        _, clients = self._table.match(event.attributes)
+        for client in clients:
+            self._delivery.deliver(client, event, published_at, late)
         return is_new
 
     def _announce(self, link: LinkId, message: wire.Message) -> None:
@@ -204,7 +207,7 @@ class Uplink:
                 return
             if self._outbox.drop_if_outlived(entry, self._env.now()):
                 continue
-            queued = self._channels.enqueue([self._link], wire.Publish(entry.event))
+            queued = self._channels.enqueue([self._link], wire.Publish(entry.to_message(self._env.now())))
             self._outbox.sent(entry, 1, queued)
 
     def _record_dropped(self, entries: list[Entry], reason: str) -> None:

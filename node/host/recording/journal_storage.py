@@ -25,6 +25,9 @@ class JournaledStorage:
     def uptime(self) -> float:
         return self._query("uptime", self._storage.uptime, float)
 
+    def date(self) -> float | None:
+        return self._query("date", self._storage.date, lambda date: date or 0.0)
+
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         query = partial(self._storage.read, table, after, max_bytes)
         return self._query("read", query, lambda rows: [(key, time, encode_bytes(data)) for key, time, data in rows])
@@ -68,6 +71,8 @@ class ReplayStorage:
             self._results.append(Opened(*line["open"]))
         elif "read" in line:
             self._results.append([Row(key, time, decode_bytes("read", data)) for key, time, data in line["read"]])
+        elif "date" in line:
+            self._results.append(float(line["date"]))
         else:
             self._results.append(float(line["uptime"]))
 
@@ -83,6 +88,9 @@ class ReplayStorage:
 
     def uptime(self) -> float:
         return self._next(float)
+
+    def date(self) -> float | None:
+        return self._next(float) or None
 
     def read(self, table: str, after: int, max_bytes: int) -> list[Row]:
         return self._next(list)

@@ -8,6 +8,7 @@
 Carrying runs beside the routing strategy. A carried event goes to this node's clients, and never enters the tree.
 """
 
+import math
 from collections.abc import Callable, Collection, Container
 from dataclasses import dataclass
 from hashlib import blake2s
@@ -25,10 +26,12 @@ from roamcast.node.core.routing.strategy import MAX_HOPS
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.filters.location.attributes import has_hop_limit
 from roamcast.node.layers.carry.contacts import HASH_BYTES, MAX_CURSORS, Contacts, Replica
+from roamcast.node.layers.carry.offers import BATCH_BYTES, BATCH_EVENTS, make_offer, raised_revisions
 from roamcast.node.layers.carry.persistence import SavedReplicas
 from roamcast.node.layers.carry.retained import RetainedValues
+from roamcast.node.layers.carry.write_order import revision_of
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import BoundedDict, SeenSet
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import Rate, TokenBucket
 from roamcast.node.wire.events import (
     AnyEvent,
@@ -41,9 +44,8 @@ from roamcast.node.wire.events import (
     version_of,
 )
 from roamcast.node.wire.options import options_of
+from roamcast.node.wire.stamp import stamp_of, with_uncertainty
 
-BATCH_EVENTS = 32  # Most events in one offer.
-BATCH_BYTES = 16384  # Most bytes of events in one offer; a larger event goes alone.
 BATCH_DELAY = 0.1  # s before new events are offered, in which the routing usually delivers them
 ROUTING_TIME = 5.0  # Seconds after its publication in which an event is probably still being routed.
 SUMMARY_EVENTS = 256  # Most events in a summary vector, which then fits a datagram.
@@ -87,7 +89,8 @@ class Carrier:
         self._saved = SavedReplicas(ctx.endpoint, ctx.database)
         self._fetched = SeenEvents(env.now, config.signatures)  # for subscribers here; not to be requested again
         self._replicas: dict[EventVersion, Replica] = {}  # by ascending serial
-        self._discarded: SeenSet[EventVersion] = SeenSet(MAX_DISCARDED)
+        self._discarded: BoundedDict[EventVersion, int] = BoundedDict(MAX_DISCARDED)  # with their revisions
+        self._requested_at: BoundedDict[NodeId, float] = BoundedDict(MAX_CURSORS)  # s, of the last EVENT_REQUEST
         self._leaders: dict[NodeId, NodeId] = {}  # of the two-way neighbors
         self._summarized: BoundedDict[Peer, int] = BoundedDict(MAX_CURSORS)  # the serial at a peer's last summary
         self._serial = 0
@@ -105,7 +108,7 @@ class Carrier:
         for event, published_at, copies in self._saved.take_all(has_rebooted):
             self._take(event, published_at, copies, None)
         for replica in self._replicas.values():
-            self._saved.save(replica)
+            self._saved.save(replica.entry, replica.copies)
 
     def latest(self, filters: Collection[Filter], max_bytes: int) -> list[CachedEvent]:
         """Return the latest matching events that fit in `max_bytes`, oldest first, without the retained ones."""
@@ -130,32 +133,47 @@ class Carrier:
 
     # ---- replicas
     def _take(self, event: AnyEvent, published_at: float, copies: int, previous_hop: Peer | None) -> None:
-        version = version_of(event)
-        key = options_of(event).key
-        if self._has_carried(version) or has_hop_limit(event.attributes):
+        if self._has_carried(version_of(event), stamp_of(event).revision) or has_hop_limit(event.attributes):
             return
         is_own = event.source == self._ctx.endpoint.local.node
         if self._config.carry != "none" and not is_own and self._env.now() - published_at < ROUTING_TIME:
             self._count_routed(size_of(event))
-        if key is not None:
-            old = self.retained.get(key)
-            entry = self.retained.update(event, published_at)
-            copies = 0
-            if old is not None and self.retained.get(key) is not old:
-                self._discard(old.entry.event)
+        if options_of(event).key is not None:
+            self._take_value(event, published_at, previous_hop)
         elif self._config.carry == "epidemic" or (self._sprays and copies):
             entry = self._store.add(event, published_at, local=is_own)
-        else:
-            return
-        if entry is None:
+            if entry is None:
+                self._discard(event)
+            else:
+                self._replicate(entry, copies if self._sprays else 0, previous_hop)
+
+    def _take_value(self, event: AnyEvent, published_at: float, previous_hop: Peer | None) -> None:
+        key = options_of(event).key
+        old = self.retained.get(key)
+        entry = self.retained.update(event, published_at)
+        value = self.retained.get(key)
+        if old is not None and value is not old:
+            self._discard(old.entry.event)
+        if value is None or value.supersedes(event):
             self._discard(event)
-            if key is not None and size_of(event) > self._store.max_bytes:
+            if size_of(event) > self._store.max_bytes:
                 self._record_eviction(event)
+        if entry is None:
             return
+        is_raised_here = key_of(entry.event) != key_of(event) or revision_of(entry.event) > revision_of(event)
+        self._replicate(entry, 0, None if is_raised_here else previous_hop)
+        if is_raised_here:  # a roaming client may have preferred the loser
+            self._env.call_later(0.0, lambda: self._deliver(entry.event, entry.published_at))
+
+    def _replicate(self, entry: CachedEvent, copies: int, previous_hop: Peer | None) -> None:
+        """Save an entry, and offer it to all neighbors, even to those that were offered a lower revision of it."""
         self._serial += 1
-        digest = blake2s(version, digest_size=HASH_BYTES).digest()
-        self._replicas[version] = Replica(entry, self._serial, copies if self._sprays else 0, previous_hop, digest)
-        self._saved.save(self._replicas[version])
+        version = version_of(entry.event)
+        revision = stamp_of(entry.event).revision
+        digest = blake2s(version + (revision.to_bytes(4) if revision else b""), digest_size=HASH_BYTES).digest()
+        self._replicas.pop(version, None)
+        self._replicas[version] = Replica(entry, self._serial, copies, previous_hop, digest)
+        self._saved.save(entry, copies)
         if not self._poll_scheduled:
             self._poll_scheduled = True
             self._env.call_later(BATCH_DELAY * self._env.random.uniform(0.5, 1.5), self._poll)
@@ -166,13 +184,16 @@ class Carrier:
         airtime = self._ctx.budget.load.broadcast_airtime(size) * (len(self._ctx.neighbors.two_way) + 1)
         self._routed.consume(min(airtime, self._routed.available(now) + LIGHT_LOAD.burst), now)
 
-    def _has_carried(self, version: EventVersion) -> bool:
-        return version in self._replicas or version in self._discarded
+    def _has_carried(self, version: EventVersion, revision: int) -> bool:
+        """Return whether an event is known. A raised revision makes it new."""
+        if version in self._replicas:
+            return revision <= revision_of(self._replicas[version].entry.event)
+        return revision <= self._discarded.get(version, -1)
 
     def _discard(self, event: AnyEvent) -> None:
         if self._replicas.pop(version_of(event), None) is not None:
             self._saved.delete(event)
-        self._discarded.put(version_of(event), None)
+        self._discarded.put(version_of(event), revision_of(event))
 
     def _removed(self, entry: CachedEvent) -> None:
         if version_of(entry.event) in self._replicas:
@@ -239,18 +260,15 @@ class Carrier:
         return self._sprays or not links or self._leaders.get(neighbor, leader) != leader
 
     def offer(self, batch: list[Replica]) -> wire.CarryOffer:
-        return wire.CarryOffer(
-            tuple(
-                (*key_of(one.entry.event), one.copies, one.entry.event.attributes if one.copies else {})
-                for one in batch
-            )
-        )
+        return make_offer([(one.entry.event, one.copies) for one in batch])
 
-    def select(self, offer: wire.CarryOffer) -> wire.EventRequest:
+    def select(self, node: NodeId, offer: wire.CarryOffer) -> wire.EventRequest:
+        self._requested_at.put(node, self._env.now())
+        revisions = raised_revisions(offer)
         wanted = 0
         for index, (source, epoch, sequence, published, copies, attributes) in enumerate(offer.events):
             event = wire.Event(source, epoch, sequence, published, 0, attributes, b"")
-            if not self._has_carried(version_of(event)) and (
+            if not self._has_carried(version_of(event), revisions[index]) and (
                 copies != 1 or (self._ctx.subscribers(attributes) and self._is_new(event, self._env.now()))
             ):
                 wanted |= 1 << index
@@ -263,7 +281,7 @@ class Carrier:
                 handed = replica.copies // 2
                 if handed:
                     replica.copies -= handed
-                    self._saved.save(replica)
+                    self._saved.save(entry, replica.copies)
                 event = untagged(entry.event)._replace(hop_count=min(entry.event.hop_count + 1, MAX_HOPS))
                 messages.append(wire.Carried(age_of(entry.published_at, self._env.now()), handed, event))
         return messages
@@ -277,14 +295,19 @@ class Carrier:
             return
         if not ctx.endpoint.layers.admit(event, peer.node):
             return
-        if self._has_carried(version_of(event)):  # two neighbors offered it at once
+        if self._has_carried(version_of(event), stamp_of(event).revision):  # two neighbors offered it at once
             return
+        # The age was written after the request, and leaves out the time in queues since.
+        event = with_uncertainty(event, self._env.now() - self._requested_at.get(peer.node, -math.inf))
         self._take(event, published_at, message.copies, peer)
         self._env.record("event_carried", **record_fields(event), received_from=peer.node, copies=message.copies)
-        if clients := ctx.subscribers(event.attributes):
+        self._deliver(event, published_at)
+
+    def _deliver(self, event: AnyEvent, published_at: float) -> None:
+        if clients := self._ctx.subscribers(event.attributes):
             self._fetched.add_if_new(*key_of(event), published_at)
         for client in clients:
-            ctx.deliver(client, event, published_at)
+            self._ctx.deliver(client, event, published_at)
 
     def _is_new(self, event: AnyEvent, published_at: float) -> bool:
         return not (self._ctx.was_routed(event, published_at) or self._fetched.has(*key_of(event), published_at))

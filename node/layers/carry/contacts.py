@@ -61,7 +61,7 @@ class Replicator(Protocol):
         """Return whether the routing is busy here, and will thus deliver most events by itself."""
 
     def offer(self, batch: list[Replica]) -> wire.CarryOffer: ...
-    def select(self, offer: wire.CarryOffer) -> wire.EventRequest: ...
+    def select(self, node: NodeId, offer: wire.CarryOffer) -> wire.EventRequest: ...
     def hand_over(self, batch: list[Replica], request: wire.EventRequest) -> list[wire.Carried]: ...
     def receive(self, peer: Peer, message: wire.Carried) -> None: ...
 
@@ -231,7 +231,7 @@ class Contacts:
         node = link.other_end(self._local)
         contact = self._outgoing.get(node)
         if type(message) is wire.CarryOffer:
-            self._channels.send([link], self._events.select(message))
+            self._channels.send([link], self._events.select(node, message))
         elif type(message) is wire.Carried:
             self._events.receive(self._neighbors.two_way[node], message)
         elif type(message) is wire.EventRequest and contact is not None and contact.link == link:

@@ -9,11 +9,16 @@ from roamcast.node.core.broker import BaseBroker
 from roamcast.node.core.roaming.session import Session
 from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.carrier import Carrier, Context
+from roamcast.node.layers.carry.offers import BATCH_EVENTS
 from roamcast.node.layers.carry.retained import MAX_EVICTED, RetainedValues
-from roamcast.node.storage import CARRIED, Opened
-from roamcast.node.types import Peer
+from roamcast.node.layers.carry.write_order import new_write
+from roamcast.node.storage import CARRIED, Opened, StorageError
+from roamcast.node.types import LinkId, Peer
 from roamcast.node.wire.events import AnyEvent, id_of, untagged
 from roamcast.node.wire.options import options_of
+
+# A broker that cannot write its disk still takes a client's values, but leaves them owed.
+DECLINES_NONE = wire.EventRequest(2**BATCH_EVENTS - 1)
 
 
 class Carrying(Layer):
@@ -26,6 +31,7 @@ class Carrying(Layer):
         self._carries_all = "carrying" in broker.config.features()
         self.carrier: Carrier | None = None
         self.hop_handlers = {wire.Contact: self._contact_received}
+        self.session_handlers = {wire.CarryOffer: self._client_offers, wire.Carried: self._client_hands_over}
         broker.database.on_open.append(self._restore)
         if self._carries_all:
             self.require_carrier()
@@ -72,13 +78,27 @@ class Carrying(Layer):
     def _contact_received(self, sender: Peer, message: wire.Contact) -> None:
         self.require_carrier().contacts.contact_received(sender, message)
 
+    # ---- the retained values of roaming clients (roaming.py)
+    def _client_offers(self, link: LinkId, offer: wire.CarryOffer) -> None:
+        """Answer once the values are on the disk, because the client will not offer a declined one again."""
+        request = self.require_carrier().select(self._broker.sessions.links[link].client, offer)
+        self._broker.database.commit_soon()
+        self._broker.database.when_committed(partial(self._answer_client, link, request))
+
+    def _answer_client(self, link: LinkId, request: wire.EventRequest, error: StorageError | None) -> None:
+        if link in self._broker.sessions.links:
+            self._broker.links.send([link], request if error is None else DECLINES_NONE)
+
+    def _client_hands_over(self, link: LinkId, message: wire.Carried) -> None:
+        session = self._broker.sessions.links[link]
+        self.require_carrier().receive(Peer(session.client, session.epoch), message)
+
     # ---- events
     def published(self, event: wire.Event) -> wire.Event:
         """Number a retained value after the one that it replaces."""
-        if self.carrier is None or not (key := options_of(event).key):
+        if not event.options or (key := options_of(event).key) is None:
             return event
-        options = options_of(event)._replace(revision=self.carrier.retained.next_revision(key))
-        return event._replace(options=options.encode())
+        return new_write(event, self.retained_value(key), self._broker.database.date())
 
     def routed(self, event: AnyEvent, published_at: float | None, published_here: bool) -> None:
         if not self._carries_all and not event.options:
@@ -89,6 +109,10 @@ class Carrying(Layer):
                 self._broker.neighbors.end_sparse_mode()
 
     # ---- clients
+    def retained_value(self, key: str) -> AnyEvent | None:
+        value = None if self.carrier is None else self.carrier.retained.get(key)
+        return None if value is None else value.entry.event
+
     def is_new_for(self, hop: str, event: AnyEvent) -> bool | None:
         """A retained value can be older than the window of a duplicate filter, so the value lists its recipients."""
         if self.carrier is None or (value := self.carrier.retained.get(options_of(event).key)) is None:

@@ -11,13 +11,11 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.core.base.event_cache import CachedEvent, EventCache
 from roamcast.node.filters import Filter
-from roamcast.node.types import AGE_ERROR
+from roamcast.node.layers.carry.write_order import is_later, outranks, raised_above, revision_of, with_revision
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.events import MAX_AGE, AnyEvent, key_of, untagged
-from roamcast.node.wire.options import MAX_REVISION, VERSION, options_of
+from roamcast.node.wire.events import AnyEvent, key_of, untagged
+from roamcast.node.wire.options import options_of
 
-SEQUENCE_HORIZON = 30.0  # s beyond which ages also order one publisher's events, so that a forgery does not last
-UNDATED = MAX_AGE / 1000  # Seconds of age that stand for an unknown age, as after a reboot without a clock.
 # This many evicted values are remembered without their payloads, so that later subscribers get a notice.
 MAX_EVICTED = 1024
 
@@ -52,24 +50,48 @@ class RetainedValues:
         """Return the key's value or tombstone, which may have expired."""
         return self._values.get(key)
 
-    def next_revision(self, key: str) -> int:
-        value = self.get(key)
-        return 0 if value is None else min(options_of(value.entry.event).revision + 1, MAX_REVISION)
+    def entries(self) -> list[CachedEvent]:
+        """Return all values and tombstones."""
+        return [value.entry for value in self._values.values()]
 
     def update(self, event: AnyEvent, published_at: float) -> CachedEvent | None:
-        """Make a retained event its key's value and return its entry, unless it is known, outdated or too large."""
+        """Keep the later of a retained event and its key's value.
+
+        Returns the value's entry if the value is new or its revision has risen (write_order.py), and otherwise None.
+        """
         key = options_of(event).key
-        if (old := self.get(key)) is not None:
-            now = self._now()
-            if not replaces(event, now - published_at, old.entry.event, now - old.entry.published_at):
-                return None
-            del self._values[key]
-            self._store.release(old.entry, self._keep_replaced)
+        old = self.get(key)
+        if old is None:
+            return self._add(event, published_at)
+        held = old.entry.event
+        if not old.supersedes(event):
+            return self._revise(old.entry, with_revision(held, revision_of(event)))
+        now = self._now()
+        wins = is_later(event, now - published_at, held, now - old.entry.published_at)
+        if wins is None:
+            wins = outranks(event, held)
+        if not wins:
+            return self._revise(old.entry, raised_above(held, event))
+        del self._values[key]
+        self._store.release(old.entry, self._keep_replaced)
+        return self._add(raised_above(event, held), published_at)
+
+    def _add(self, event: AnyEvent, published_at: float) -> CachedEvent | None:
         entry = self._store.add(event, published_at, keep=math.inf, retained=True)
         if entry is None or entry.event.options != event.options:
             return None
+        if entry.event.stamp != event.stamp:  # the store had another copy, and a stamp belongs to its copy's age
+            entry.event = entry.event._replace(stamp=event.stamp)
+            entry.published_at = published_at
+        key = options_of(event).key
         self._values[key] = Value(entry, set())
         self._evicted.pop(key, None)
+        return entry
+
+    def _revise(self, entry: CachedEvent, event: AnyEvent) -> CachedEvent | None:
+        if event is entry.event:
+            return None
+        entry.event = event
         return entry
 
     def note_eviction(self, event: AnyEvent) -> None:
@@ -98,20 +120,3 @@ class RetainedValues:
         key = options_of(entry.event).key
         if key in self._values and self._values[key].entry is entry:
             del self._values[key]
-
-
-def replaces(event: AnyEvent, age: float, old: AnyEvent, old_age: float) -> bool:
-    """Return whether an event is newer. Where the ages (s) cannot tell, all nodes apply the same tie-break."""
-    is_undated = max(age, old_age) >= UNDATED - AGE_ERROR and min(age, old_age) > AGE_ERROR
-    later_by = 0.0 if is_undated else old_age - age
-    if key_of(event) == key_of(old):
-        return False
-    version = event.attributes.get(VERSION)
-    old_version = old.attributes.get(VERSION)
-    if type(version) is int and type(old_version) is int and version != old_version:
-        return version > old_version
-    if event[:2] == old[:2] and abs(later_by) < SEQUENCE_HORIZON:
-        return event.sequence > old.sequence
-    if abs(later_by) > AGE_ERROR:
-        return later_by > 0
-    return (options_of(event).revision, event.published, event[:2]) > (options_of(old).revision, old.published, old[:2])

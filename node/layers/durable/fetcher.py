@@ -111,6 +111,10 @@ class Fetcher:
         buffer = self._buffer
         if self._partial_after != cursor.position:
             self._set_partial(b"")
+        saved = self._sink.parts.get(cursor.publisher, cursor.position)
+        if len(saved) > len(self._partial):
+            self._set_partial(saved)
+            self._partial_after = cursor.position
         epochs = [*cursor.epochs_ahead, *buffer.epochs()]
         if heartbeat_epoch is not None:
             epochs.append(heartbeat_epoch)
@@ -208,12 +212,15 @@ class Fetcher:
         if self._cursor.is_handled(position):
             self._cursor.advance(position)
             return True
-        continues = request.position == (entry.epoch, entry.sequence - 1)
-        data = self._partial + entry.data if continues else entry.data
+        after = LogPosition(entry.epoch, entry.sequence - 1)
+        continues = request.position == after
+        data = self._partial[: request.received_bytes] + entry.data if continues else entry.data
         self._set_partial(b"")
         if entry.kind == Kind.PART:
             self._set_partial(data if len(data) < wire.MAX_MESSAGE else b"")
+            self._sink.parts.save(self._cursor.publisher, after, self._partial)
             return bool(self._partial)
+        self._sink.parts.discard(self._cursor.publisher, after)
         event = decode_event(data)
         if event is None or event[:3] != (self._cursor.publisher, *position) or not self._sink.verify(event):
             return False

@@ -8,13 +8,17 @@ On a busy channel, a few such copies cancel it (the counter-based scheme of Ni e
 of many hosts would take the room that fetches need. A host behind this broker then gets only some of the heartbeats.
 """
 
+import math
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.core.base import capacity
 from roamcast.node.core.base.interfaces import LocalNode, Neighborhood
 from roamcast.node.core.link.channel_load import ChannelLoad
-from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL
+from roamcast.node.layers.durable import greeting
+from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, MAX_HEARTBEAT_AGE
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
@@ -35,8 +39,6 @@ REDUNDANCY = 3
 BUSY_SHARE = 0.15
 # The copies of this many neighbors then cancel a heartbeat. It must not exceed REDUNDANCY.
 BUSY_REDUNDANCY = 2
-# A heartbeat states its age up to this many ms, as its schema allows.
-MAX_AGE = 0xFFFF
 
 
 @dataclass
@@ -68,6 +70,24 @@ class HeartbeatFlood:
         self._waiting.put(heartbeat.source, _Waiting(onward, now, now))
         return True
 
+    def hurry(self, source: NodeId, broadcast: Callable[[wire.Heartbeat], object]) -> None:
+        """Send and repeat a source's queued greeting without waiting for beacons."""
+        waiting = self._waiting[source]
+        waiting.due_at = math.inf
+        delay = greeting.JITTER * self._node.env.random.random()
+        self._node.env.call_later(delay, partial(self._send_early, waiting, broadcast))
+
+    def _send_early(self, waiting: _Waiting, broadcast: Callable[[wire.Heartbeat], object]) -> None:
+        if self._waiting.get(waiting.heartbeat.source) is waiting and not self._is_done(waiting):
+            broadcast(self._next_copy(waiting))
+            delay = greeting.REPEAT_DELAY + greeting.JITTER * self._node.env.random.random()
+            self._node.env.call_later(delay, partial(self._send_early, waiting, broadcast))
+
+    def _next_copy(self, waiting: _Waiting) -> wire.Heartbeat:
+        waiting.transmissions += 1
+        waited = int((self._node.env.now() - waiting.received_at) * self._node.config.time_scale * 1000)
+        return waiting.heartbeat._replace(age=min(waiting.heartbeat.age + waited, MAX_HEARTBEAT_AGE))
+
     def heard(self, neighbor: NodeId, heartbeat: wire.Heartbeat) -> None:
         """Note that a neighbor has a heartbeat."""
         waiting = self._waiting.get(heartbeat.source)
@@ -83,10 +103,8 @@ class HeartbeatFlood:
             if now > waiting.received_at + HEARTBEAT_INTERVAL or self._is_done(waiting):
                 del self._waiting[source]
             elif now >= waiting.due_at and size < self._max_bytes:
-                waited = int((now - waiting.received_at) * self._node.config.time_scale * 1000)
-                messages.append(waiting.heartbeat._replace(age=min(waiting.heartbeat.age + waited, MAX_AGE)))
+                messages.append(self._next_copy(waiting)._replace(greeting=greeting.NONE))
                 size += wire.encoded_size(messages[-1])
-                waiting.transmissions += 1
                 waiting.due_at = now + RETRY_BEACONS * self._node.config.hello_interval
                 self._waiting.move_to_end(source)
         return messages

@@ -7,7 +7,7 @@ before it.
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 
@@ -20,12 +20,14 @@ from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.routing.local_clients import LocalClients, RequestError, StorageUnavailableError
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, parse
+from roamcast.node.layers.durable import greeting
 from roamcast.node.layers.durable.chain_table import ChainTable
 from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.filter_spread import MAX_NAMED, FilterSpread
 from roamcast.node.layers.durable.log import PublicationLog
 from roamcast.node.layers.durable.log_server import LogServer
 from roamcast.node.layers.durable.program import Claim, Lag
+from roamcast.node.layers.durable.saved_parts import SavedParts
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.subscriber import Context, OnUpdate, Subscriber
 from roamcast.node.layers.signatures import Signatures
@@ -47,6 +49,8 @@ LINGER = 3.0
 # Heartbeats are triggered at most at this rate, per second. It allows for the few causes at a start, and in the long
 # run adds at most half to the periodic floods.
 TRIGGERS = Rate(burst=3, per_second=1 / 30)
+# A heartbeat states its age up to this many ms, as its schema allows.
+MAX_HEARTBEAT_AGE = 0xFFFF
 # The error for a publisher ends with this advice.
 STORAGE_ADVICE = "free some space on the node's disk if it is full"
 
@@ -88,6 +92,7 @@ class DurableParticipant(Layer):
             node=node,
             uptime=database.uptime,
             scheduler=self._scheduler,
+            parts=SavedParts(database),
             locator=clients.locator,
             on_filters_changed=self._spread.changed,
         )
@@ -100,11 +105,13 @@ class DurableParticipant(Layer):
         self._triggers = TokenBucket(TRIGGERS, self._env.now())
         self._timer: Timer | None = None
         self._heartbeat_at = math.inf  # s
+        self._greeting = greeting.NONE  # of the next heartbeat
+        self._neighbors = 0  # two-way ones of a broker
+        self._contact_at = -math.inf  # s, when this node last ceased to be alone
         database.on_open.append(self._recall_events)
         if not is_relay:  # a broker's messages come through its router
             self.hop_handlers = dict.fromkeys((wire.Heartbeat, wire.DurableFilters), self._on_message)
-            self.session_handlers = dict.fromkeys((wire.LogRequest, wire.LogReply), self._on_message)
-            self.session_handlers[wire.Heartbeat] = lambda link, heartbeat: self.greeting_received(heartbeat)
+            self.session_handlers = dict.fromkeys((wire.Heartbeat, wire.LogRequest, wire.LogReply), self._on_message)
 
     # ---- publishers
     def _recall_events(self, opened: Opened) -> None:
@@ -226,18 +233,19 @@ class DurableParticipant(Layer):
 
     # ---- a short life, as of a sensor that wakes, publishes and ends
     def greeting(self) -> list[wire.Message]:
-        """Return the messages that tell a newly attached roaming client whether any node has durable subscribers."""
-        if self._subscriber_heartbeat is None or not self._has_audience():
-            return []
-        return [self._subscriber_heartbeat._replace(route=())]
+        """Return the messages that tell a new roaming client or neighbor whether any node has durable subscribers."""
+        return list(self._audience_copies())
 
-    def greeting_received(self, heartbeat: wire.Heartbeat) -> None:
-        # With an audience, the greeting may be older than a heartbeat that has already arrived.
-        if not self._has_remote_audience():
-            self._heartbeat_received(heartbeat)
+    def _audience_copies(self) -> Iterator[wire.Heartbeat]:
+        if self._subscriber_heartbeat is not None and self._has_audience():
+            silence = 0.0 if self._subscribers else self._real(self._env.now() - self._subscriber_heard_at)
+            age = min(int(silence * 1000), MAX_HEARTBEAT_AGE)
+            yield self._subscriber_heartbeat._replace(age=age, route=(), greeting=greeting.COPY)
 
-    def admitted(self) -> None:
+    def admitted(self, absence: float) -> None:
         """Send a heartbeat at once if one is about to leave, so that it precedes a roaming client's buffered events."""
+        if absence >= greeting.NEW_CONTACT:
+            self._contact_began()
         self.trigger_heartbeat()
         if self._heartbeat_at <= self._env.now() + TRIGGER_DELAY:
             self._send_heartbeat()
@@ -253,11 +261,44 @@ class DurableParticipant(Layer):
         """Return whether a subscriber may be about to send a request."""
         return self._env.now() < self._needed_until
 
-    # ---- heartbeats
+    # ---- a new contact (greeting.py)
     def neighbor_up(self, peer: Peer) -> None:
         """Greet a neighbor that may come from another partition."""
+        self._neighbors += 1
+        if self._neighbors == 1:
+            self._contact_began()
         if not self._is_present(peer.node, HEARTBEAT_INTERVAL):
             self.trigger_heartbeat()
+        has_audience = self._is_present(peer.node, ABSENCE) and self._heartbeats[peer.node][0].epoch == peer.epoch
+        if not has_audience:
+            for heartbeat in self._audience_copies():
+                if self._budget.has_spare_room():
+                    self._send(heartbeat)
+
+    def neighbor_down(self, peer: Peer, reason: str) -> None:
+        self._neighbors -= 1
+
+    def subscribed(self, hop: str, filters: list[Filter], resumes: bool) -> None:
+        if resumes and self._neighbors:
+            self._greet(greeting.QUESTION, greeting.DELAY)
+
+    def _contact_began(self) -> None:
+        self._contact_at = self._env.now()
+        self._greet(greeting.QUESTION if self._subscribers else greeting.ANSWER, greeting.DELAY)
+        for subscriber in self._subscribers.values():
+            subscriber.contact_began()
+
+    def _greet(self, kind: bytes, max_delay: float) -> None:
+        """Send the next heartbeat as a greeting, within `max_delay` (s), if there is need and room."""
+        has_news = self._has_audience() and (self.log.has_published or kind == greeting.QUESTION)
+        if not has_news or not self._budget.has_spare_room():
+            return
+        if self._greeting != greeting.QUESTION:
+            self._greeting = kind
+        if self._heartbeat_at > self._env.now() + max_delay:
+            self._schedule_heartbeat(max_delay)
+
+    # ---- heartbeats
 
     def _is_present(self, node: NodeId, within: float) -> bool:
         return node in self._heartbeats and self._env.now() - self._heartbeats[node][1] <= within
@@ -267,14 +308,23 @@ class DurableParticipant(Layer):
         previous = self._heartbeats[source][0] if self._is_present(source, ABSENCE) else None
         if source == self._node.local.node or (previous is not None and previous.nonce == heartbeat.nonce):
             return
-        self._heartbeats.put(source, (heartbeat._replace(silences=b""), self._env.now()))
+        heard_at = self._env.now()
+        if heartbeat.greeting == greeting.COPY:
+            if self._has_remote_audience():  # the copy may be older than a heartbeat that has already arrived
+                return
+            heard_at -= heartbeat.age / 1000 / self._node.config.time_scale  # or copies would keep an audience for ever
+        self._heartbeats.put(source, (heartbeat._replace(silences=b""), heard_at))
         self._keep_chains(heartbeat)
         self._spread.heartbeat_received(heartbeat)
         if heartbeat.versions:
+            is_awaited = heartbeat.greeting == greeting.QUESTION
             if not self._has_remote_audience():
                 self._news_at = self._env.now()
-            self._subscriber_heard_at = self._env.now()
+                is_awaited = is_awaited or self._env.now() - self._contact_at < greeting.NEW_CONTACT
+            self._subscriber_heard_at = heard_at
             self._subscriber_heartbeat = heartbeat._replace(silences=b"")
+            if is_awaited:
+                self._greet(greeting.ANSWER, greeting.JITTER)
             if previous is None or previous.epoch != heartbeat.epoch or not previous.versions:
                 self._greet_subscriber(heartbeat)
         self._notify_streams(heartbeat)
@@ -309,6 +359,8 @@ class DurableParticipant(Layer):
                 stream = subscriber.stream(heartbeat.source)
                 stream.heartbeat_received(heartbeat)
                 self._scheduler.heartbeat_received(stream)
+                if heartbeat.greeting:
+                    self._scheduler.hurry(stream)
 
     def trigger_heartbeat(self) -> None:
         """Send the next heartbeat early, if any subscriber needs heartbeats."""
@@ -333,6 +385,7 @@ class DurableParticipant(Layer):
 
     def _send_heartbeat(self) -> None:
         self._heartbeat_at = math.inf
+        kind, self._greeting = self._greeting, greeting.NONE
         if not self._has_audience():
             return
         self._schedule_heartbeat(HEARTBEAT_INTERVAL)
@@ -348,6 +401,7 @@ class DurableParticipant(Layer):
             previous=self.log.previous,
             age=0,
             route=(),
+            greeting=kind,
         )
         if self._subscribers:
             self._subscriber_heartbeat = heartbeat

@@ -22,6 +22,7 @@ from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.core.link.unicast.source_route import SourceRouter
 from roamcast.node.core.routing.strategy import Strategy
+from roamcast.node.layers.durable import greeting
 from roamcast.node.layers.durable.heartbeat_flood import HeartbeatFlood
 from roamcast.node.layers.durable.participant import HEARTBEAT_INTERVAL, Message
 from roamcast.node.layers.durable.scheduler import request_airtime
@@ -111,8 +112,10 @@ class DurableRouter(Layer):
 
     def send(self, message: Message) -> bool:
         """Send a message of this broker or of a client, with best effort. Return False if it waits for a route."""
-        if isinstance(message, wire.Heartbeat):
-            self.heartbeats.add_if_new(message._replace(route=()))
+        if isinstance(message, wire.Heartbeat) and message.greeting == greeting.COPY:
+            self._broadcast(message)
+        elif isinstance(message, wire.Heartbeat):
+            self._flood(message._replace(route=()))
             self._receive(message)
         elif isinstance(message, wire.DurableFilters):
             self._budget.load.count_broadcast(wire.encoded_size(message))
@@ -211,12 +214,22 @@ class DurableRouter(Layer):
         )
 
     def _on_heartbeat(self, sender: Peer, heartbeat: wire.Heartbeat) -> None:
+        if heartbeat.greeting == greeting.COPY:
+            self._receive(heartbeat)
+            return
         if heartbeat.source == self._local:
             self._check_own(heartbeat)
-        if self._is_reversible(heartbeat.route, sender) and self.heartbeats.add_if_new(heartbeat):
+        if self._is_reversible(heartbeat.route, sender) and self._flood(heartbeat):
             self._learn(heartbeat.source, (*heartbeat.route, self._local))
             self._receive(heartbeat)
         self.heartbeats.heard(sender.node, heartbeat)
+
+    def _flood(self, heartbeat: wire.Heartbeat) -> bool:
+        """Pass a heartbeat on. Return False for a duplicate."""
+        is_new = self.heartbeats.add_if_new(heartbeat)
+        if is_new and heartbeat.greeting and self._budget.has_spare_room():
+            self.heartbeats.hurry(heartbeat.source, self._broadcast)
+        return is_new
 
     def _check_own(self, heartbeat: wire.Heartbeat) -> None:
         """Record a heartbeat with this id from another running node, which may be too far away for beacons to show."""
@@ -251,11 +264,11 @@ class DurableRouter(Layer):
             self._searched_at = self._env.now()
             self._broadcast(wire.PublisherSearch(self._env.random.getrandbits(32), publishers, (self._local,)))
 
-    def _broadcast(self, search: wire.PublisherSearch) -> None:
-        airtime = self._budget.load.count_broadcast(wire.encoded_size(search))
-        # Every neighbor repeats the search, so it counts once for each.
+    def _broadcast(self, message: wire.PublisherSearch | wire.Heartbeat) -> None:
+        airtime = self._budget.load.count_broadcast(wire.encoded_size(message))
+        # Every neighbor repeats the message, so it counts once for each.
         self._budget.charge_speculative(airtime * (len(self._neighbors.two_way) + 1))
-        self._endpoint.broadcast(search)
+        self._endpoint.broadcast(message)
 
     def _on_search(self, sender: Peer, search: wire.PublisherSearch) -> None:
         """Delay each copy by its link's loss, so that the copy with the best route wins."""

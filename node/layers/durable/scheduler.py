@@ -143,6 +143,19 @@ class FetchScheduler:
             transfer.due_at = now
         self._schedule()
 
+    def hurry(self, stream: Stream) -> None:
+        """Send a stream's next request now, unless a reply may be on its way. Earlier failures no longer count."""
+        now = self._env.now()
+        transfer = self._transfers.get(stream)
+        if transfer is None or any(now - one.sent_at < TARGET_ROUND_TRIP for one in transfer.requests.values()):
+            return
+        if transfer.requests:  # the lost one holds up no other stream
+            self._free_at = min(self._free_at, now)
+        transfer.failures = 0
+        transfer.due_at = now
+        transfer.expires_at = now + PATIENCE
+        self._schedule()
+
     def cancel(self, stream: Stream) -> None:
         self._transfers.pop(stream, None)
 

@@ -6,6 +6,7 @@ from roamcast.node import wire
 from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.own_filters import OwnFilters
 from roamcast.node.layers.durable.program import Gap
+from roamcast.node.layers.durable.saved_parts import SavedParts
 
 
 class Arrival(NamedTuple):
@@ -23,6 +24,7 @@ class Sink(Protocol):
 
     max_wait: float
     room: int
+    parts: SavedParts
 
     def is_ready(self, cursor: Cursor) -> bool: ...
     def filters_for(self, cursor: Cursor) -> OwnFilters: ...

@@ -75,6 +75,7 @@ class Stream:
         self._latest: wire.Heartbeat | None = None
         self._linked_in: Epoch | None = None  # the publisher's epoch, if it is known to have the subscriber's filters
         self._at_heartbeat: LogPosition | None = None  # the highest handled event when the previous heartbeat arrived
+        self._has_saved_cursor = False  # before it had a position
         self._hidden = 0  # events that heartbeats have skipped since the last cursor without an event
         self._requested_at: deque[float] = deque(maxlen=MIN_REQUESTS + 1)  # s, of the latest requests
         # The wait for the events before the held ones.
@@ -173,6 +174,10 @@ class Stream:
     def _fetch_if_behind(self, epoch: Epoch | None) -> None:
         """Fetch, unless the only sign is a heartbeat without a link. The scheduler then probes when it can."""
         if self.is_behind():
+            if epoch is not None and self.cursor.position is None and not self._has_saved_cursor:
+                # A subscriber that ends before the reply then knows the publisher at its next start, and asks at once.
+                self._has_saved_cursor = True
+                self._sink.report(self.cursor, None)
             if self._fetcher.state is not FetchState.WAITING and self._needs_fetch():
                 self._fetch(self, REORDER_DELAY if epoch is not None and self._is_hole_known(epoch) else 0.0)
             if self._buffer and self._timer is None:

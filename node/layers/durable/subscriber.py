@@ -17,18 +17,20 @@ from roamcast.node.core.base import capacity
 from roamcast.node.core.base.interfaces import LocalNode
 from roamcast.node.filters import Filter, Index
 from roamcast.node.filters.location.locator import Locator
-from roamcast.node.layers.carry.retained import replaces
+from roamcast.node.layers.carry.write_order import is_later, outranks
 from roamcast.node.layers.durable.claims import Claims
 from roamcast.node.layers.durable.cursor import Cursor, LogPosition
 from roamcast.node.layers.durable.own_filters import OwnFilters
 from roamcast.node.layers.durable.program import UPDATE_COST, Claim, Gap, Lag
+from roamcast.node.layers.durable.saved_parts import SavedParts
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.sink import Arrival
 from roamcast.node.layers.durable.stream import MAX_WAIT, Stream
 from roamcast.node.types import EventId, NodeId
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.events import MAX_AGE, id_text
+from roamcast.node.wire.events import MAX_AGE, id_text, key_of
 from roamcast.node.wire.options import FORMER_NODE, VERSION, options_of
+from roamcast.node.wire.stamp import stamp_of, with_stamp
 
 # The latest delivery is remembered for this many retained keys, which bounds the memory. For a forgotten key, an older
 # value can follow a newer one.
@@ -57,6 +59,7 @@ class Context:
     node: LocalNode
     uptime: Callable[[], float]
     scheduler: FetchScheduler
+    parts: SavedParts
     locator: Locator
     on_filters_changed: Callable[[OwnFilters, bool], None]  # told whether a filter was added
 
@@ -74,6 +77,7 @@ class Subscriber:
         filters: The filters of all subscriptions.
         max_wait: The seconds, by the node's clock, for which later events wait for a missing one.
         room: The bytes that the streams may still hold.
+        parts: The node's saved parts of large events.
     """
 
     def __init__(
@@ -83,6 +87,7 @@ class Subscriber:
         self.filters = filters
         self.max_wait = MAX_WAIT if max_wait is None else max_wait / ctx.node.config.time_scale
         self.room = max(ctx.node.config.cache_bytes, wire.MAX_MESSAGE)
+        self.parts = ctx.parts
         self._ctx = ctx
         self._env = ctx.node.env
         self._time_scale = ctx.node.config.time_scale
@@ -200,6 +205,12 @@ class Subscriber:
         self._streams.move_to_end(publisher)
         return self._streams[publisher]
 
+    def contact_began(self) -> None:
+        """Ask at once for what is known to be missing, because the contact may be brief."""
+        for stream in list(self._streams.values()):
+            stream.resume()
+            self._ctx.scheduler.hurry(stream)
+
     def offer(self, event: wire.Event, published_at: float | None) -> bool:
         """Take an event from the routing. Return False for a stored retained value, which needs no place in the order.
 
@@ -232,15 +243,31 @@ class Subscriber:
         event = arrival.event
         if (key := options_of(event).key) is None:
             return True
-        if (old := self._values.get(key)) is not None:
-            follows = is_in_order and old.was_in_order and old.event.source == event.source
-            now = self._ctx.uptime()
-            if not follows and not replaces(event, now - arrival.published_at, old.event, now - old.published_at):
-                return False
         version = event.attributes.get(VERSION)
         summary = event._replace(attributes={VERSION: version} if type(version) is int else {}, payload=b"")
-        self._values.put(key, _Value(summary, arrival.published_at, is_in_order))
+        if arrival.time_error:  # the age is the log's
+            summary = with_stamp(summary, stamp_of(event)._replace(waited=0.0, uncertainty=arrival.time_error))
+        new = _Value(summary, arrival.published_at, is_in_order)
+        if (old := self._values.get(key)) is not None and not self._replaces(key, new, old):
+            return False
+        self._values.put(key, new)
         return True
+
+    def _replaces(self, key: str, new: _Value, old: _Value) -> bool:
+        """Return whether a value follows the delivered one. Without evidence, the node's own value wins."""
+        if key_of(new.event) == key_of(old.event):
+            return False
+        if new.was_in_order and old.was_in_order and new.event.source == old.event.source:
+            return True
+        now = self._ctx.uptime()
+        verdict = is_later(new.event, now - new.published_at, old.event, now - old.published_at)
+        if verdict is not None:
+            return verdict
+        for layer in self._ctx.node.layers.with_hook("retained_value"):
+            held = layer.retained_value(key)
+            if held is not None and key_of(held) in (key_of(new.event), key_of(old.event)):
+                return key_of(held) == key_of(new.event)
+        return outranks(new.event, old.event)
 
     # ---- Sink
     def is_ready(self, cursor: Cursor) -> bool:

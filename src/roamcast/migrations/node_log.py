@@ -5,6 +5,7 @@
 | 0 | |
 | 1 | The table `header` names the version and the node. |
 | 2 | The table `delivered` is new, and events are encoded by node/core/base/stored_event.py, not as on the wire. |
+| 3 | The table `parts` is new, and an event may end with its `stamp`. A roaming client has rows in `carried` too. |
 
 Rows of all versions are alike, so an upgrade writes only the header.
 """
@@ -19,7 +20,7 @@ import cbor2
 
 from roamcast.migrations.formats import Format
 
-FORMAT = Format("a node's log", 2)
+FORMAT = Format("a node's log", 3)
 _HEADER = struct.Struct("!HI")  # the version and the node
 
 

@@ -14,7 +14,7 @@ from roamcast.migrations.formats import Format
 from roamcast.migrations.renames import MESSAGE_VALUES, RENAMES, Names, Renames
 
 # Raise the version with any change to a run's files, its manifest, its messages or its records.
-RUN = Format("a run", 2)
+RUN = Format("a run", 3)
 SCHEMA_FILE = "schema.json"  # in a run directory
 # The schemas of all releases, for runs that carry none and for captures outside a run.
 SCHEMAS = Path(__file__).with_name("schemas")

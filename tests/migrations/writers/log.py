@@ -17,6 +17,7 @@ __all__ = ["FORMAT", "layout", "write"]
 DATABASE = "1.state.events.db"
 READ = range(3)
 UNREAD = range(3, 23)
+STAMPED_ITEMS = 12
 
 
 def reading(n):
@@ -72,6 +73,10 @@ def layout(folder):
         return [data for (data,) in query(database, f"SELECT data FROM {table}")]
 
     events = [*map(cbor2.loads, rows("log")), *(cbor2.loads(data[2:]) for data in rows("carried"))]
+    # Only a host with a synchronized clock stamps its retained values.
+    events = [
+        event[:-2] if len(event) == STAMPED_ITEMS and not event[-2] else event[: STAMPED_ITEMS - 1] for event in events
+    ]
     return {
         "tables": definitions(database),
         "events": sorted({str(shape(event)) for event in events}),

@@ -225,7 +225,7 @@ def test_the_records_of_a_session_name_its_device_its_previous_brokers_and_its_e
     assert broker.recorded("session_closed", "device", "attach_sequence", "reason", "events") == [(11, 2, "left", 3)]
 
 
-def test_a_layer_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_before_ready():
+def test_a_layer_learns_of_each_wanted_filter_and_of_the_end_of_the_wait_and_greets_before_ready():
     broker = LoneSessions()
     calls = []
     greeting = wire.Settled(1, 1)
@@ -238,7 +238,7 @@ def test_a_layer_learns_of_new_filters_and_of_the_end_of_the_wait_and_greets_bef
     broker.from_device(wire.Want((WANTED, OTHER)))
     session.deliver(event(1))
     broker.run(2)
-    assert calls == [[WANTED], [OTHER], True]
+    assert calls == [[WANTED], [WANTED, OTHER], True]
     to_device = [message for to, message in broker.sent if to == session.client]
     assert to_device == [
         wire.Attached(1, session.id, "", (0,)),

@@ -135,4 +135,4 @@ def test_own_events_are_delivered_locally_and_of_the_duplicates_only_stored_even
     host.uplink.publish(plain)
     arrivals = [(plain, None), (plain, 90.0), (value, 80.0), (value, 80.0)]
     assert [host.uplink.receive(BufferedEvent(*one), late=True) for one in arrivals] == [False, False, True, False]
-    assert delivered == [(1, None, False), (1, 90.0, True), (2, 80.0, True)]
+    assert delivered == [(1, None, False), (1, 90.0, True), (2, 80.0, True), (2, 80.0, True)]

@@ -81,7 +81,7 @@ def test_a_last_copy_is_requested_only_for_a_subscriber_that_lacks_it(clients, w
     host.clients = clients
     host.routed = [3]
     offer = wire.CarryOffer(tuple((1, 1, n, 0.0, copies, {}) for n, copies in enumerate([2, 0, 2, 1, 1])))
-    assert host.carrier.select(offer).wanted == wanted
+    assert host.carrier.select(3, offer).wanted == wanted
 
 
 def test_only_the_publisher_sprays_and_a_retained_value_goes_to_all():
@@ -95,7 +95,7 @@ def test_an_expired_event_is_not_requested_again_and_is_no_eviction():
     host.wait(2)
     host.carrier.observe(with_options(2, lifetime=1), 100)
     host.carrier.observe(event(3), None)
-    assert host.carrier.select(wire.CarryOffer(tuple((1, 1, n, 0.0, 0, {}) for n in (1, 2)))).wanted == 0
+    assert host.carrier.select(3, wire.CarryOffer(tuple((1, 1, n, 0.0, 0, {}) for n in (1, 2)))).wanted == 0
     assert not host.recorded("event_evicted")
 
 
@@ -161,7 +161,7 @@ def test_a_last_copy_that_a_subscriber_has_fetched_is_not_requested_again():
     host = CarrierHost(carry="spray_and_wait")
     host.carrier.receive(PEER, wire.Carried(0, 0, event(2)))
     offer = wire.CarryOffer(tuple((1, 1, number, 0.0, 1, {}) for number in (1, 2, 3)))
-    assert (host.carrier.select(offer).wanted, batch(host, Peer(3, 1))) == (0b101, [])
+    assert (host.carrier.select(3, offer).wanted, batch(host, Peer(3, 1))) == (0b101, [])
 
 
 def test_each_peer_gets_a_summary_of_the_events_since_its_own_last_one():

@@ -1,13 +1,14 @@
 """The age of a saved event after a restart, when the node's clock has begun anew."""
 
+import math
 from types import SimpleNamespace
 
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.layers.carry.persistence import SavedReplicas
-from roamcast.node.layers.carry.retained import UNDATED, replaces
-from roamcast.node.wire.options import VERSION, EventOptions
+from roamcast.node.wire.options import EventOptions
+from roamcast.node.wire.stamp import stamp_of
 from tests.node.support.restarting_node import RestartingNode
 
 
@@ -23,7 +24,7 @@ def restored(replicas, time_scale=1, has_rebooted=False):
     node.run(5000)
     for message, age, copies in replicas:
         entry = SimpleNamespace(event=message, published_at=node.env.now() - age / time_scale)
-        saved.save(SimpleNamespace(entry=entry, copies=copies))
+        saved.save(entry, copies)
     node.database.close()
     node.run(60)
     node.boot()
@@ -38,19 +39,8 @@ def test_events_return_oldest_first_with_their_copies_and_have_aged_by_the_pause
     assert restored(replicas, time_scale) == [(event(2), 100, 1), (event(3, retain="key"), 90, 0), (event(1), 80, 300)]
 
 
-def test_after_a_reboot_a_value_is_undated_unless_it_has_a_lifetime_or_a_version():
-    events = [
-        event(1, retain="a"),
-        event(2, retain="b", lifetime=500),
-        event(3, attributes={VERSION: 5}, retain="c"),
-        event(4),
-    ]
-    found = restored([(message, 10 - message.sequence, 0) for message in events], has_rebooted=True)
-    assert [age for _, age, _ in found] == [UNDATED, 68, 67, 66]
-
-
-def test_a_fresh_value_replaces_an_undated_one_whatever_the_tie_break_says():
-    fresh, undated = event(1, source=1, retain="a"), event(1, source=2, retain="a")
-    assert replaces(fresh, 0.0, undated, UNDATED)
-    assert not replaces(undated, UNDATED, fresh, 0.0)
-    assert replaces(undated, UNDATED, fresh, 50.0)
+def test_after_a_reboot_a_value_keeps_only_the_lower_bound_of_its_age():
+    events = [event(1, retain="a"), event(2, retain="b", lifetime=500), event(3)]
+    found = restored(list(zip(events, [7000, 6000, 10], [0, 0, 0])), has_rebooted=True)
+    assert [stamp_of(message).uncertainty for message, _, _ in found] == [math.inf, math.inf, 0]
+    assert [age for _, age, _ in found] == [7060, 6060, 5160]  # the last is the uptime, since no row is younger

@@ -1,13 +1,18 @@
 """The index of retained values, and the rule that decides which of two values is newer."""
 
+import math
+
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.base.event_cache import EventCache
 from roamcast.node.filters import parse
 from roamcast.node.layers.carry.retained import RetainedValues
+from roamcast.node.layers.carry.write_order import new_write, revision_of, with_revision
 from roamcast.node.types import AGE_ERROR
+from roamcast.node.wire.events import key_of
 from roamcast.node.wire.options import MAX_REVISION, EventOptions
+from roamcast.node.wire.stamp import stamp_of, with_uncertainty
 from tests.node.support.lossy_air import LoneHost
 
 
@@ -43,12 +48,31 @@ def holding(*events, **config):
 )
 def test_the_newer_value_is_found_by_sequence_then_age_then_revision_timestamp_and_source(event, later_by, replaces):
     _, _, values = holding(value())
-    assert (values.update(event, 100 + later_by) is not None) == replaces
+    values.update(event, 100 + later_by)
+    assert (key_of(values.get("a").entry.event) == key_of(event)) == (replaces or event == value())
 
 
 def test_revisions_count_up_to_their_maximum():
-    _, _, values = holding(value(revision=4), value(sequence=6, retain="b", revision=MAX_REVISION))
-    assert [values.next_revision(key) for key in "abc"] == [5, MAX_REVISION, 0]
+    replaced = [value(revision=4), with_revision(value(revision=4), 7), value(revision=MAX_REVISION), None]
+    assert [revision_of(new_write(value(), old, None)) for old in replaced] == [5, 8, MAX_REVISION, 0]
+
+
+@pytest.mark.parametrize("first_is_later", [False, True])
+def test_a_winner_by_age_is_raised_above_the_loser_once(first_is_later):
+    later, earlier = (value(source=1), 100), (value(revision=4), 50)
+    first, second = (later, earlier) if first_is_later else (earlier, later)
+    _, _, values = holding()
+    values.update(*first)
+    entry = values.update(*second)
+    assert (entry.event.source, revision_of(entry.event), entry.published_at) == (1, 5, 100)
+    assert values.update(*earlier) is values.update(entry.event, 100) is None
+    assert revision_of(values.update(with_revision(later[0], 9), 100).event) == 9
+
+
+def test_a_value_that_comes_back_has_the_age_of_its_new_copy():
+    _, _, values = holding(with_uncertainty(value(), math.inf), value(source=3, revision=1))
+    entry = values.update(with_revision(value(), 2), 99.5)
+    assert (stamp_of(entry.event), entry.published_at) == ((2, 0, 0, None), 99.5)
 
 
 def test_a_replaced_value_stays_for_backfill_and_a_removed_one_is_forgotten():
@@ -83,7 +107,8 @@ def test_a_removed_client_counts_as_new():
 def test_different_versions_take_precedence_over_ages(version, later_by, replaces):
     _, _, values = holding(value()._replace(attributes={"retain_version": 7}))
     event = value(source=3)._replace(attributes={"retain_version": version})
-    assert (values.update(event, 100 + later_by) is not None) == replaces
+    values.update(event, 100 + later_by)
+    assert (key_of(values.get("a").entry.event) == key_of(event)) == (replaces or event == value())
 
 
 def test_tombstones_are_listed_apart_and_a_value_supersedes_all_but_itself():

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node.layers.durable.heartbeat_flood import HEARTBEAT_INTERVAL, MAX_AGE, HeartbeatFlood
+from roamcast.node.layers.durable.heartbeat_flood import HEARTBEAT_INTERVAL, MAX_HEARTBEAT_AGE, HeartbeatFlood
 from tests.node.support.recovery.budget_nodes import BudgetNode, saturate
 from tests.node.support.recovery.lone_subscriber import PUBLISHER, heartbeat
 
@@ -23,7 +23,7 @@ class Relay(BudgetNode):
         return messages
 
 
-@pytest.mark.parametrize(("time_scale", "ages"), [(1, [800, 2800, 4800]), (20, [10_300, 50_300, MAX_AGE])])
+@pytest.mark.parametrize(("time_scale", "ages"), [(1, [800, 2800, 4800]), (20, [10_300, 50_300, MAX_HEARTBEAT_AGE])])
 def test_each_transmission_adds_its_own_wait_to_the_age_in_real_ms(time_scale, ages):
     relay = Relay(time_scale=time_scale)
     for nonce in (1, 2):

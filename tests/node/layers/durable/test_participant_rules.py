@@ -4,12 +4,15 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
+from roamcast.node.layers.durable import greeting
+from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.participant import ABSENCE, HEARTBEAT_INTERVAL, LINGER, TRIGGER_DELAY, TRIGGERS
 from roamcast.node.types import Peer
 from tests.node.support.recovery.durable_world import READER, DurableWorld
 from tests.node.support.recovery.lone_subscriber import PUBLISHER, cursor_at, heartbeat, log_request
 
 SUBSCRIBER_HEARTBEAT = heartbeat(None, versions=((1, 0),))
+COPY = SUBSCRIBER_HEARTBEAT._replace(route=(), greeting=greeting.COPY)
 
 
 class Node(DurableWorld):
@@ -64,7 +67,7 @@ def test_a_device_is_told_of_subscribers_only_while_they_are_present():
     assert node.durable.greeting() == []
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     node.run(ABSENCE - 1)
-    assert node.durable.greeting() == [SUBSCRIBER_HEARTBEAT._replace(route=())]
+    assert node.durable.greeting() == [COPY._replace(age=(ABSENCE - 1) * 1000)]
     node.run(2)
     assert node.durable.greeting() == []
 
@@ -72,22 +75,22 @@ def test_a_device_is_told_of_subscribers_only_while_they_are_present():
 def test_a_greeting_starts_the_heartbeats_but_does_not_replace_a_later_heartbeat():
     node = Node()
     node.publish()
-    node.durable.greeting_received(SUBSCRIBER_HEARTBEAT)
+    node.durable.received(COPY)
     node.run(TRIGGER_DELAY)
     assert len(node.take(wire.Heartbeat)) == 1
-    node.durable.greeting_received(SUBSCRIBER_HEARTBEAT._replace(nonce=1))
-    assert [greeting.nonce for greeting in node.durable.greeting()] == [SUBSCRIBER_HEARTBEAT.nonce]
+    node.durable.received(COPY._replace(nonce=1))
+    assert [copy.nonce for copy in node.durable.greeting()] == [SUBSCRIBER_HEARTBEAT.nonce]
 
 
 def test_an_attachment_announces_the_log_at_once_until_the_triggers_are_used_up():
     node = Node()
     node.publish()
-    node.durable.admitted()
+    node.durable.admitted(absence=0.0)
     assert not node.outgoing
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     counts = []
     for _ in range(4):
-        node.durable.admitted()
+        node.durable.admitted(absence=0.0)
         counts.append(len(node.take(wire.Heartbeat)))
     assert counts == [1, 1, 1, 0]
 
@@ -163,13 +166,63 @@ def test_heartbeats_name_the_end_of_both_incarnations_and_last_as_long_as_a_subs
 @pytest.mark.parametrize(("neighbor", "heartbeats"), [(PUBLISHER, 0), (8, 1)])
 def test_only_a_neighbor_whose_heartbeats_were_not_heard_is_greeted(neighbor, heartbeats):
     node = Node()
+    node.durable.neighbor_up(Peer(20, 1))
     node.publish()
     node.durable.received(SUBSCRIBER_HEARTBEAT)
     node.run(2)
     node.outgoing.clear()
     node.durable.neighbor_up(Peer(neighbor, 1))
     node.run(TRIGGER_DELAY)
-    assert len(node.take(wire.Heartbeat)) == heartbeats
+    assert [one.greeting for one in node.take(wire.Heartbeat)] == [greeting.COPY, greeting.NONE] * heartbeats
+
+
+def test_a_copy_keeps_an_audience_no_longer_than_the_original():
+    node = Node()
+    node.durable.received(COPY._replace(age=int(ABSENCE - 2) * 1000))
+    node.run(2)
+    assert node.durable.greeting()
+    node.run(1)
+    assert not node.durable.greeting()
+
+
+@pytest.mark.parametrize(("subscribes", "kind"), [(True, greeting.QUESTION), (False, greeting.ANSWER)])
+def test_a_node_that_was_alone_greets_at_each_contact_and_answers_each_question(subscribes, kind):
+    node = Node()
+    node.publish()
+    if subscribes:
+        node.subscribe(0)
+    node.durable.received(SUBSCRIBER_HEARTBEAT)
+    for nonce in (1, 2):
+        node.run(2)
+        node.outgoing.clear()
+        node.durable.neighbor_up(Peer(PUBLISHER, 1))
+        node.run(greeting.DELAY)
+        node.durable.received(SUBSCRIBER_HEARTBEAT._replace(nonce=nonce, greeting=greeting.QUESTION))
+        node.run(greeting.JITTER)
+        node.durable.received(SUBSCRIBER_HEARTBEAT._replace(nonce=nonce + 10, greeting=greeting.ANSWER))
+        node.run(1)
+        assert [one.greeting for one in node.take(wire.Heartbeat)] == [kind, greeting.ANSWER]
+        node.durable.neighbor_down(Peer(PUBLISHER, 1), "silent")
+
+
+def test_a_full_channel_gets_no_greeting():
+    node = Node()
+    node.subscribe(0)
+    node.run(2)
+    node.outgoing.clear()
+    node.brokers[0].budget.charge_speculative(1.0)
+    node.durable.neighbor_up(Peer(PUBLISHER, 1))
+    node.run(TRIGGER_DELAY)
+    assert [one.greeting for one in node.take(wire.Heartbeat)] == [greeting.NONE]
+
+
+def test_a_subscriber_stores_a_cursor_as_soon_as_it_is_behind_a_new_publisher():
+    node = Node()
+    program = node.subscribe(0)
+    node.run(1)
+    node.durable.received(heartbeat(5))
+    node.run(0.01)
+    assert program.checkpoint.cursors[PUBLISHER] == Cursor(PUBLISHER).encode()
 
 
 @pytest.mark.parametrize(("change", "heartbeats"), [({}, 0), ({"epoch": 2}, 1), ({"source": 8}, 1)])

@@ -2,12 +2,14 @@
 
 import pytest
 
+from roamcast.node.core.base.group_commit import Database
 from roamcast.node.filters import parse
 from roamcast.node.filters.location.attributes import destination_attributes
 from roamcast.node.filters.location.geometry import Position
 from roamcast.node.filters.location.locator import Locator
 from roamcast.node.layers.durable.cursor import Cursor
 from roamcast.node.layers.durable.own_filters import OwnFilters
+from roamcast.node.layers.durable.saved_parts import SavedParts
 from roamcast.node.layers.durable.scheduler import FetchScheduler
 from roamcast.node.layers.durable.subscriber import Context, Subscriber
 from roamcast.node.wire.options import EventOptions
@@ -31,6 +33,7 @@ class Reader(BudgetNode):
             node=self,
             uptime=lambda: UPTIME + SCALE * (self.time - START),
             scheduler=FetchScheduler(self, self._send, self.budget, lambda: 1),
+            parts=SavedParts(Database(self.env, 0)),
             locator=self.locator,
             on_filters_changed=lambda filters, is_new: None,
         )
