@@ -12,13 +12,15 @@ import sys
 import time
 from itertools import combinations, pairwise
 
+from roamcast.node.storage import PARTS
 from tests.support.fault_network import FaultNetwork, Watcher
 
 STEPS = 8
 KEYS = "valve", "mode"
 SLOW_RATE = 128e3  # bit/s
 RECOVERY_TIME = 90.0  # s in a connected network
-IDLE_CONTACTS = 5  # in a row that may bring none of the missing events
+IDLE_CONTACTS = 5  # in a row that may bring no progress
+SLOW_IDLE_CONTACTS = 15  # the same on slow links, where greetings lack room and a contact must meet a heartbeat
 ABSENCE = 5.1, 6.0  # s between two contacts, which outlast a clean stop and the loss of a neighbor
 # Ages tell two writes apart that lie this many seconds apart, and also a write from a boot.
 RESOLUTION = 3.0
@@ -154,11 +156,16 @@ class History:
         self.check(self.unserved_subscribers)
 
     def recover_in_contacts(self, contacts):
-        """Take contacts until no event is missing. On slow links, a backlog needs many."""
-        missing = []
+        """Take contacts until no event is missing, or they bring neither events nor parts of one."""
+        most = None
+        idle = 0
         for _ in contacts:
-            missing.append(len(self.missing_events()))
-            if not missing[-1] or missing[-IDLE_CONTACTS - 1 :].count(missing[-1]) > IDLE_CONTACTS:
+            missing = len(self.missing_events())
+            parts = [row.data for disk in self.net.sim.disks for row in disk.tables[PARTS]]
+            progress = -missing, sum(map(len, parts))
+            idle = 0 if most is None or progress > most else idle + 1
+            most = max(progress, most or progress)
+            if not missing or idle == (SLOW_IDLE_CONTACTS if self.is_slow else IDLE_CONTACTS):
                 break
         self.check(self.missing_events)
 
