@@ -100,7 +100,7 @@ class CheckpointFile(Checkpoint):
         if self.notes.get(name) != text:
             self._execute("REPLACE INTO notes VALUES (?, ?)", name, text)
             if is_synced:
-                self._execute("PRAGMA wal_checkpoint")
+                self._sync()
         super().note(name, text)
 
     def confirm(self, publisher: int, cursor: str) -> None:

@@ -5,7 +5,7 @@ Unlike the rest of the event, it changes on the way. layers/carry/write_order.py
 
 import math
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import cbor2
 
@@ -43,7 +43,7 @@ def with_stamp[E: AnyEvent](event: E, stamp: Stamp) -> E:
         None if uncertainty == math.inf else math.ceil(uncertainty * 1000),
         None if date is None else round(date * 1000),
     ]
-    return event._replace(stamp=b"" if stamp == NO_STAMP else cbor2.dumps(fields))
+    return cast("E", event._replace(stamp=b"" if stamp == NO_STAMP else cbor2.dumps(fields)))
 
 
 def with_wait[E: AnyEvent](event: E, seconds: float) -> E:
