@@ -29,81 +29,99 @@ markdown_extensions:
   - pymdownx.superfences
   - toc: {permalink: true}
 nav:
-  - Start:
+  - The first hour:
       - Overview: index.md
-      - start/install.md
-      - start/quickstart.md
-  - Tutorials:
-      - tutorials/repair-and-handoff.md
-      - tutorials/trace-to-figure.md
-      - tutorials/mininet-wifi.md
-      - tutorials/pi-in-the-loop.md
-      - tutorials/field-test.md
-      - tutorials/churn.md
-      - tutorials/own-parts.md
-      - tutorials/prophet.md
-  - Guides:
+      - Run a trace:
+          - start/install.md
+          - start/quickstart.md
+          - tutorials/trace-to-figure.md
+      - Read the result:
+          - how-to/analyse/report.md
+          - concepts/delivery.md
+          - concepts/disruptions.md
+          - concepts/protocols.md
+      - Go further:
+          - tutorials/mininet-wifi.md
+          - tutorials/churn.md
+  - The core in depth:
       - Simulation:
           - how-to/simulate/scenarios.md
           - how-to/simulate/traces.md
           - how-to/simulate/workloads.md
-          - how-to/simulate/ns2.md
           - how-to/simulate/partitions.md
-          - how-to/simulate/location.md
           - how-to/simulate/obstacles.md
           - how-to/simulate/sweeps.md
           - how-to/simulate/advice.md
           - how-to/simulate/compile.md
+      - Your own mechanisms:
+          - tutorials/repair-and-handoff.md
+          - tutorials/own-parts.md
+          - tutorials/prophet.md
           - how-to/simulate/plugins.md
           - how-to/simulate/test-parts.md
-      - Emulation:
+      - Emulation and real nodes:
           - how-to/emulate/mininet.md
           - how-to/emulate/access-points.md
           - how-to/emulate/netns.md
-          - how-to/emulate/real-devices.md
-          - how-to/emulate/middleware.md
-      - Real hosts:
-          - how-to/deploy/real-radios.md
           - how-to/deploy/clients.md
-          - how-to/deploy/mqtt.md
           - how-to/deploy/status.md
-          - how-to/deploy/replay-a-walk.md
-          - how-to/deploy/fixed-networks.md
       - Analysis:
-          - how-to/analyse/report.md
           - how-to/analyse/analysis.md
           - how-to/analyse/waits.md
           - how-to/analyse/captures.md
           - how-to/analyse/import.md
           - how-to/analyse/clusters.md
-  - Concepts:
-      - Routing:
-          - concepts/protocols.md
+      - Concepts:
           - concepts/roaming.md
           - concepts/recovery.md
           - concepts/adaptive.md
           - concepts/shortest-path.md
-          - concepts/baselines.md
           - concepts/congestion.md
           - concepts/guarantees.md
-      - Experiments:
-          - concepts/delivery.md
-          - concepts/disruptions.md
           - concepts/worlds.md
           - concepts/radio.md
           - concepts/mobility.md
           - concepts/clocks.md
-      - security.md
-  - Results:
-      - Overview: results/index.md
-      - results/which-protocol.md
-      - results/dynamic-topology.md
-      - results/studies.md
-      - results/tree.md
-      - results/validation.md
-      - results/rivals.md
-      - results/worlds.md
-      - results/performance.md
+          - security.md
+      - Results:
+          - results/studies.md
+          - results/tree.md
+          - results/dynamic-topology.md
+          - results/validation.md
+          - results/worlds.md
+          - results/performance.md
+  - Papers:
+      - Guides:
+          - how-to/simulate/location.md
+          - how-to/deploy/fixed-networks.md
+      - Concepts:
+          - concepts/exchange.md
+          - concepts/stabilization.md
+      - Results:
+          - Overview: results/index.md
+          - results/epidemic.md
+          - results/exchange.md
+          - results/self-stabilizing.md
+  - Rivals:
+      - Guides:
+          - how-to/simulate/ns2.md
+          - how-to/emulate/middleware.md
+      - Concepts:
+          - concepts/baselines.md
+      - Results:
+          - results/which-protocol.md
+          - results/rivals.md
+  - Deployment:
+      - Tutorials:
+          - tutorials/pi-in-the-loop.md
+          - tutorials/field-test.md
+      - Guides:
+          - how-to/deploy/real-radios.md
+          - how-to/emulate/real-devices.md
+          - how-to/deploy/replay-a-walk.md
+          - how-to/deploy/mqtt.md
+      - Reference:
+          - reference/fleet-file.md
   - Reference:
       - reference/glossary.md
       - reference/commands.md
@@ -111,7 +129,6 @@ nav:
       - reference/node-settings.md
       - reference/node-file.md
       - reference/study-file.md
-      - reference/fleet-file.md
       - reference/warnings.md
       - reference/filters.md
       - reference/formats/index.md
@@ -135,16 +152,8 @@ nav:
       - development/design.md
       - development/testing.md
       - development/extending.md
-  - Appendix:
-      - Protocols of single papers:
-          - concepts/exchange.md
-          - concepts/stabilization.md
-      - Evaluations of single papers:
-          - results/epidemic.md
-          - results/exchange.md
-          - results/self-stabilizing.md
       - Design notes:
           - development/recovery-budget.md
           - development/durable-subscriptions.md
-          - development/mqtt-gateways.md
           - development/loop-freedom.md
+          - development/mqtt-gateways.md
