@@ -4,7 +4,7 @@ An uplink with MQTT 3.1.1, Mosquitto's default, strips the mark of a forwarded m
 payload. A *copy* is a message from the mesh whose equal the broker has just had from elsewhere. Two sites may also send
 the same by chance, so copies are left out only on a topic with evidence of two paths:
 
-- Both brokers announce an uplink, and no message of the topic has come by the mesh alone.
+- Both brokers announce an uplink, and a copy has come before any message that came by the mesh alone.
 - Or a *trial* has shown a circle. The bridge holds a repeated copy back, several times. Only a circle falls silent
   each time, and resumes with each release.
 
@@ -98,9 +98,8 @@ class LoopGuard:
         With `has_uplinks`, both brokers announce an uplink.
         """
         state = self._state_of(topic)
-        if state.unmatched is not None and now > state.unmatched[1] + COPY_TIME:
+        if state.has_two_paths is None and state.unmatched is not None and now > state.unmatched[1] + COPY_TIME:
             state.has_two_paths = False
-            state.unmatched = None
         laps = self._laps.get(key)
         if laps is not None and state.trial is not None and state.trial.key == key:
             self._continue_trial(state, state.trial, laps, now)
@@ -134,9 +133,12 @@ class LoopGuard:
         if laps is not None and now < laps.cut_until:
             return True
         state.waits = self._seen_at.get(key, -math.inf) >= published_at - COPY_TIME
-        if not state.waits and state.unmatched is None:
+        if state.waits and _has_evidence(state, has_uplinks):
+            state.has_two_paths = True  # also while an uplink is down
+            return True
+        if has_uplinks and state.unmatched is None:
             state.unmatched = key, now
-        return state.waits and _has_evidence(state, has_uplinks)
+        return False
 
     def take_suspicion(self, topic: str, key: int) -> bool:
         """Return whether a delivered message has repeated like one in a circle. That is true once per topic."""
@@ -175,7 +177,7 @@ class LoopGuard:
             laps.longest = max(laps.longest, now - trial.release_at)
             state.trial = _Trial(trial.key, now, min(laps.longest + LAP_MARGIN, MAX_LAP), trial.round + 1)
         else:
-            state.trial = state.unmatched = None
+            state.trial = None
             state.has_two_paths = True
             laps.cut_until = now + COPY_TIME
 

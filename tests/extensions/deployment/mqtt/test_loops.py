@@ -46,6 +46,14 @@ def test_uplinks_are_no_evidence_on_a_topic_whose_message_has_come_by_the_mesh_a
         assert [is_withheld(guard, message, now) for message in (TOGGLE, other)] == [False, True]
 
 
+def test_the_evidence_outlasts_an_outage_of_an_uplink_and_a_broker_without_one():
+    guard = LoopGuard()
+    for now, has_uplinks in ((1e6, False), (2e6, True)):
+        assert not is_withheld(guard, TOGGLE._replace(payload=b"by the mesh alone"), now, has_uplinks)
+        guard.from_broker(TOGGLE, now + 100)
+        assert is_withheld(guard, TOGGLE, now + 100)
+
+
 @pytest.mark.parametrize(("lap", "notices"), [(MAX_LAP - 0.01, [NOTICE_LAPS]), (MAX_LAP + 0.01, [])])
 def test_quick_equal_messages_are_neither_held_nor_dropped_and_bring_one_notice(lap, notices):
     guard = LoopGuard()
