@@ -193,7 +193,7 @@ class ModelCheckpoint(Checkpoint):
         return max(self._site.wall_clock() - self._dates[text], trio.current_time() - self._site.booted_at)
 
     def _write(self, is_changed):
-        if is_changed and getattr(self._site.disk, "is_full", False):
+        if is_changed and self._site.disk.is_full:
             raise CheckpointError("database or disk is full")
         return is_changed
 
@@ -257,7 +257,7 @@ class Site:
             self._nursery.start_soon(serve, self.bridge)
 
     def uptime(self):
-        return trio.current_time() + self.radio.shift * self.number - getattr(self.disk, "booted_at", 0)
+        return trio.current_time() + self.radio.shift * self.number - self.disk.booted_at
 
     def wall_clock(self):
         return 1.8e9 + self.skew + trio.current_time()

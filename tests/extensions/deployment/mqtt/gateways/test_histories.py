@@ -4,12 +4,13 @@ import math
 
 import pytest
 
+from roamcast.extensions.deployment.mqtt.gateways.active import ActiveGateway
 from roamcast.extensions.deployment.mqtt.gateways.cursors import SharedCursors
 from roamcast.extensions.deployment.mqtt.gateways.election import Election
 from roamcast.extensions.deployment.mqtt.gateways.journal import Journal
 from roamcast.extensions.deployment.mqtt.gateways.numbering import Arrivals, Verdict
 from roamcast.extensions.deployment.mqtt.gateways.records import Records
-from tests.node.support.host import gateway_steps
+from tests.node.support.host import gateway_steps, gateway_world
 from tests.node.support.host.gateway_histories import random_history
 
 follow = Records.follow
@@ -19,6 +20,11 @@ on_message = Arrivals.on_message
 @pytest.mark.seeds(40, extended=300, expensive=2000)
 def test_the_decisions_keep_the_rules(seed):
     assert gateway_steps.violations(random_history(seed)) == []
+
+
+@pytest.mark.seeds(1, extended=10, expensive=100)
+def test_whole_bridges_and_nodes_keep_the_rules(seed):
+    assert gateway_world.violations(random_history(seed)) == []
 
 
 def follow_from_the_own_start(records, checkpoint, own_age, now, uptime):
@@ -54,3 +60,13 @@ def test_the_search_finds_the_fault_without_a_mechanism(monkeypatch, mechanism):
     *replacement, violation = MECHANISMS[mechanism]
     monkeypatch.setattr(*replacement)
     assert is_found(violation, gateway_steps.violations, map(random_history, range(2000)))
+
+
+@pytest.mark.expensive
+def test_the_search_finds_takeovers_if_claims_wait_behind_payloads(monkeypatch):
+    async def never_claim(gateway):
+        pass
+
+    monkeypatch.setattr(ActiveGateway, "keep_claiming", never_claim)
+    histories = (history for history in map(random_history, range(2000)) if history.slow == "each")
+    assert is_found("restless", gateway_world.violations, (history for history in histories if not history.faults))
