@@ -113,7 +113,7 @@ def attributes_of(message: Message, origin: str, now: float) -> dict[str, object
     attributes = _subject_of(message)
     attributes[ORIGIN] = origin
     if message.run is not None and not message.retain:  # versions order the retained values
-        attributes[NUMBER] = list(message.run)
+        attributes[NUMBER] = str(message.run)
     age = max(now - message.numbered_at, 0)
     if message.numbered_at < math.inf:
         attributes[AGE] = round(age)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from roamcast.extensions.deployment.mqtt.gateways.numbering import Number
+from roamcast.extensions.deployment.mqtt.gateways.numbering import Number, integers_of
 from roamcast.extensions.deployment.mqtt.message import Message
 
 HEARTBEAT = "mqtt_bridge"  # the attribute of a heartbeat event: the node's id
@@ -27,13 +27,11 @@ class Heartbeat(NamedTuple):
     @classmethod
     def of(cls, attributes: Mapping[str, object]) -> Heartbeat | None:
         """Return an event's heartbeat, if it is one. Invalid attributes are ignored."""
-        node, server, rows = map(attributes.get, (HEARTBEAT, SERVES, RECEIPTS))
+        node, server, text = map(attributes.get, (HEARTBEAT, SERVES, RECEIPTS))
         if type(node) is not int:
             return None
-        receipts = {}
-        if isinstance(rows, list):
-            valid = (row for row in rows if isinstance(row, list) and list(map(type, row)) == [int] * 3)
-            receipts = {row[0]: Number(*row[1:]) for row in valid}
+        rows = (integers_of(word, 3) for word in str(text).split())
+        receipts = {row[0]: Number(*row[1:]) for row in rows if row is not None}
         return cls(node, server if type(server) is int else None, receipts)
 
     def attributes(self) -> dict[str, object]:
@@ -41,7 +39,8 @@ class Heartbeat(NamedTuple):
         if self.server is not None:
             attributes[SERVES] = self.server
         if self.receipts:
-            attributes[RECEIPTS] = [[server, *number] for server, number in self.receipts.items()]
+            words = (f"{server}.{number.term}.{number.sequence}" for server, number in self.receipts.items())
+            attributes[RECEIPTS] = " ".join(words)
         return attributes
 
 

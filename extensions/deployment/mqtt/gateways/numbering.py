@@ -15,13 +15,19 @@ from typing import NamedTuple
 
 from roamcast.node.util.containers import BoundedDict
 
-NUMBER = "mqtt_number"  # attribute: the fields of a `Run`
+NUMBER = "mqtt_number"  # attribute: the fields of a `Run`, joined by dots; a list would take an attribute for each
 # An attribute with the server's id. All bridges subscribe to it, for marks and for copies that programs have had.
 SERVER = "mqtt_server"
 NOTE = "mqtt servers"  # the name under which the checkpoint keeps `Arrivals`
 MAX_SERVERS = 24  # whose receipts fit one attribute
 MAX_TERMS = 32  # per server; a copy from an earlier one is delivered again, and marked as late
 MAX_SPANS = 32  # per term, likewise
+
+
+def integers_of(text: object, count: int) -> list[int] | None:
+    """Return the integers that a text joins by dots, or None unless it has exactly `count`."""
+    parts = text.split(".") if isinstance(text, str) else []
+    return list(map(int, parts)) if len(parts) == count and all(map(str.isdecimal, parts)) else None
 
 
 class Number(NamedTuple):
@@ -48,10 +54,11 @@ class Run(NamedTuple):
     @classmethod
     def of(cls, attributes: Mapping[str, object]) -> Run | None:
         """Return the run that an event names, if that attribute is valid."""
-        fields = attributes.get(NUMBER)
-        if isinstance(fields, list) and list(map(type, fields)) == [int] * 4:
-            return cls(*fields)
-        return None
+        fields = integers_of(attributes[NUMBER], 4) if NUMBER in attributes else None
+        return None if fields is None else cls(*fields)
+
+    def __str__(self) -> str:
+        return f"{self.server}.{self.term}.{self.first}.{self.last}"
 
     @property
     def end(self) -> Number:
