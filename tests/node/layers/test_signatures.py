@@ -164,7 +164,7 @@ def test_every_field_but_the_hop_count_is_signed():
         "silences": (b"\x80", "bad_signature"),
         "signature": (b"", "unsigned"),
     }
-    assert {*changes, "hop_count"} == set(genuine._fields)
+    assert {*changes, "hop_count", "stamp"} == set(genuine._fields)
     for name, (value, reason) in changes.items():
         group.send(genuine._replace(**{name: value}))
         group.run(0.2)

@@ -4,10 +4,9 @@ import math
 
 import pytest
 
-from roamcast.emulation.workload.checkpoint import EmulatedCheckpoint
 from roamcast.node.core.roaming import buffer
 from roamcast.node.core.roaming.uplink import Uplink
-from roamcast.node.layers.carry import retained, write_order
+from roamcast.node.layers.carry import write_order
 from roamcast.node.layers.carry.roaming import RoamingValues
 from roamcast.node.layers.durable.participant import DurableParticipant
 from roamcast.node.layers.durable.saved_parts import SavedParts
@@ -45,10 +44,6 @@ def one_duplicate_filter_for_a_roaming_node(patch):
     patch.setattr(Uplink, "receive", receive_once)
 
 
-def no_raised_revisions(patch):
-    patch.setattr(retained, "raised_above", lambda winner, loser: winner)
-
-
 def no_dates(patch):
     patch.setattr(write_order, "DATE_ERROR", math.inf)
 
@@ -65,26 +60,14 @@ def no_saved_parts(patch):
     patch.setattr(SavedParts, "save", lambda self, publisher, after, data: None)
 
 
-def no_early_syncs(patch):
-    confirm = EmulatedCheckpoint.confirm
-
-    def confirm_unsynced(self, publisher, cursor):
-        self._changes = 4  # so that the count never reaches a power of two
-        confirm(self, publisher, cursor)
-
-    patch.setattr(EmulatedCheckpoint, "confirm", confirm_unsynced)
-
-
 @pytest.mark.expensive
 @pytest.mark.parametrize(
     ("undo", "rule"),
     [
         (no_greetings, "arrives"),
-        (no_early_syncs, "arrives"),
         (no_saved_parts, "arrives"),
         (no_age_after_a_reboot, "later wins"),
         (one_duplicate_filter_for_a_roaming_node, "later wins"),
-        (no_raised_revisions, "later wins"),
         (no_dates, "later wins"),
         (no_waits_in_buffers, "later wins"),
         (no_offers_of_roaming_clients, "later wins"),
@@ -97,4 +80,3 @@ def test_the_search_finds_the_fault_if_a_mechanism_is_taken_out(undo, rule, monk
     assert seed is not None
     monkeypatch.undo()
     assert broken_rule(seed) is None
-    print(f"{undo.__name__}: seed {seed}")

@@ -5,7 +5,7 @@ import pytest
 from roamcast.node.core.base.group_commit import MIN_INTERVAL
 from roamcast.node.core.routing.local_clients import StorageUnavailableError
 from roamcast.node.storage import StorageError
-from roamcast.node.storage.memory import COMMIT_TIME, MemoryStorage
+from roamcast.node.storage.memory import COMMIT_TIME
 from tests.node.support.recovery.durable_world import WRITER, chain
 
 
@@ -94,7 +94,7 @@ def test_damage_in_a_running_node_starts_a_new_log_and_causes_a_notice(monkeypat
 
 
 @pytest.mark.parametrize("last_writer", [0, 1])
-def test_the_last_retained_value_wins_after_a_reboot_without_a_clock(monkeypatch, last_writer):
+def test_the_last_retained_value_wins_after_a_reboot_without_a_clock(last_writer):
     world = chain(2)
     world.publish(1 - last_writer, retain="valve")
     world.run(3)
@@ -103,14 +103,11 @@ def test_the_last_retained_value_wins_after_a_reboot_without_a_clock(monkeypatch
         last = world.publish(0, retain="valve")
     world.run(2)
     world.crash(0)
+    world.disks[0].power_off(world.time)
     world.run(10)
     if last_writer == 1:
         last = world.publish(1, retain="valve")
     world.run(90)
-    original = MemoryStorage.open
-    monkeypatch.setattr(
-        MemoryStorage, "open", lambda self: original(self)._replace(clock_offset=-100, has_rebooted=True)
-    )
     world.boot(0)
     world.link(0, 1)
     world.run(10)
