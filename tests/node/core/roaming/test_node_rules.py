@@ -256,7 +256,7 @@ def test_a_denial_reaches_each_client_of_the_filter_and_a_filter_leaves_with_its
         host.device.subscribe(client, other)
     host.receive_on_channel(wire.Denied((other.hash,)))
     host.run(0.1)
-    assert [message.filters for _, message in host.take(wire.Want)] == [(WANTED,), (other,)]
+    assert [message.filters for _, message in host.take(wire.Want)] == [(WANTED,), (WANTED,), (other,), (other,)]
     assert host.take_one(wire.MoveIn).filters == 1
     assert sorted(denials) == [("app", other), ("second", other)]
     assert host.recorded("limit_reached", "name", "limit") == [("filters_at_broker", 1)]
