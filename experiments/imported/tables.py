@@ -98,8 +98,7 @@ _SUBSCRIPTIONS = Kind(
     select=_requiring("host"),
     missing="for a host and what it wanted",
     hint="expected a header such as host,topic or host,filter,start,end",
-    optional=("filter", "start", "end"),
-    may_have_totals=False,
+    optional=("start", "end"),
 )
 
 

@@ -61,7 +61,7 @@ def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
     [
         ({"subscribers": ["all"]}, (3, 6)),
         ({"subscribers": ["ben", "cy"]}, (2, 10)),
-        ({"subscriptions": "host,filter\nben,level < 3\nann,\n"}, (3, 5)),
+        ({"subscriptions": "host,filter\nben,level < 3\nann,*\n"}, (3, 5)),
         ({"subscriptions": "host,topic,start,end\nben,temp,,2.5\nben,temp,2,\nann,temp,4.5,\n"}, (3, 4)),
         ({"subscriptions": WANTED, "filter": "level = 1"}, (2, 3)),
     ],
@@ -117,6 +117,13 @@ def test_a_repeat_and_an_unwanted_reception_violate_safety(tmp_path):
     result = imported(tmp_path, publications=SENT, receptions=received, subscriptions=WANTED)
     assert (result.numbers["twice"], result.numbers["unsubscribed"]) == (1, 1)
     assert "1 receptions have no publication" in warnings(result)[0]
+
+
+def test_a_host_in_two_spellings_gets_a_warning(tmp_path):
+    result = imported(
+        tmp_path, publications=SENT, receptions=RECEIVED.replace("2.03,ben", "2.03,Ben"), subscribers=["ben"]
+    )
+    assert [item.code for item in result.diagnostics if item.level == "warning"] == ["similar-names"]
 
 
 @pytest.mark.parametrize(
