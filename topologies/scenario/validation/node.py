@@ -21,9 +21,6 @@ def check(scenario: Scenario) -> Iterator[Finding]:
     for key in ("signatures", "encryption"):
         if getattr(node, key) and not node.secret:
             yield f"node.{key}", "true without a group key", 'set node.secret = "emulated" as well'
-    if node.central_broker in scenario.workload.roam:
-        found = f"{scenario.naming.describe(node.central_broker)}, which is a roaming client"
-        yield "node.central_broker", found, "choose a host that is not in workload.roam, or leave the key out"
     for rate in _RATES:
         if getattr(node, rate) != getattr(radio, rate):
             yield (
@@ -31,6 +28,14 @@ def check(scenario: Scenario) -> Iterator[Finding]:
                 f"{getattr(node, rate):g} with radio.{rate} = {getattr(radio, rate):g}",
                 f"leave node.{rate} out to use the radio's",
             )
+
+
+def check_central_broker(scenario: Scenario) -> Iterator[Finding]:
+    """Refuse a roaming client as the central broker."""
+    node = scenario.node
+    if node.central_broker in scenario.workload.roam:
+        found = f"{scenario.naming.describe(node.central_broker)}, which is a roaming client"
+        yield "node.central_broker", found, "choose a host that is not in workload.roam, or leave the key out"
 
 
 def check_overrides(scenario: Scenario) -> Iterator[Finding]:

@@ -181,6 +181,7 @@ _CHECKS = (  # each check with the tables that it reads
     (_check_carrier_sense_range, {"radio"}),
     (_check_stated_range, {"radio"}),
     (node.check, {"node", "radio"}),
+    (node.check_central_broker, {"node", "hosts", "workload"}),
     (node.check_overrides, {"node", "hosts", "groups"}),
     (stabilization.check_lease, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
     (_check_plugins, {"parts"}),
