@@ -26,6 +26,7 @@ from roamcast.analysis.io import schema as columns
 from roamcast.analysis.sql import VIEWS
 from roamcast.cli import arguments, main
 from roamcast.extensions.rivals.adapters import mqtt, zenoh
+from roamcast.mobility.io.options import TableOptions
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.client.base import BaseClient
@@ -73,6 +74,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[[faults]] that corrupt": faults.Corruption,
     "[middleware]": Middleware,
     "[imported]": Imported,
+    "[imported.publications_options], and those of the other tables": TableOptions,
     "[netns]": worlds.Netns,
     "[mininet]": worlds.Mininet,
 }

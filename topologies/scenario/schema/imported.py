@@ -48,13 +48,13 @@ class Imported(Section):
     )
     radio_known: bool = Field(True, description="[radio] describes the experiment's links; if not, there is no bound")
     publications_options: TableOptions | None = Field(
-        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+        None, description="how to read that table, where its content does not say"
     )
     receptions_options: TableOptions | None = Field(
-        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+        None, description="how to read that table, where its content does not say"
     )
     subscriptions_options: TableOptions | None = Field(
-        None, description="how to read that table, with the keys of [workload.log_options] except `start`"
+        None, description="how to read that table, where its content does not say"
     )
 
 
