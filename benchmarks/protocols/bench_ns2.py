@@ -53,9 +53,10 @@ BROCH = {
 }
 OVERLOAD = BROCH | {"run.duration": 70, "workload.flows": {"count": 25}}
 TWO_MEGABITS = "Mac/802_11 set dataRate_ 2Mb"
+NS2_FRAMES = {"radio.rts_threshold": 0, "radio.header_bytes": 34}  # as in TEXTBOOK
 CASES = {
     "textbook": Case(TEXTBOOK, {}, ()),
-    "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", {}, ()),
+    "fixed-files": Case(measured.ROOT / "tests/data/scenarios/carrier-sense.toml", NS2_FRAMES, ()),
     "broch": Case(TEXTBOOK, BROCH, (TWO_MEGABITS,)),
     "overload": Case(TEXTBOOK, OVERLOAD, (TWO_MEGABITS,), seeds=range(1, 11)),  # whose results vary most
 }
