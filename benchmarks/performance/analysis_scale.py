@@ -173,7 +173,7 @@ def _peak_memory() -> Iterator[dict[str, float]]:
         with suppress(OSError, TypeError):  # it has ended
             if pid != os.getpid():
                 words = (process / "cmdline").read_text()
-                role = "worker" if "daemon" in words else "Java" if words.split("\0")[0].endswith("java") else "Python"
+                role = "Java" if words.split("\0")[0].endswith("java") else "worker" if "daemon" in words else "Python"
                 kilobytes = int(re.search(r"VmHWM:\s+(\d+)", (process / "status").read_text())[1])
                 peaks[role] = max(peaks.get(role, 0.0), kilobytes * 1024 / 1e6)
             for children in process.glob("task/*/children"):
