@@ -48,7 +48,7 @@ def without_pauses(results: Results) -> Iterator[list[str]]:
 
 def largest_group(results: Results) -> Iterator[list[str]]:
     """Yield the header and rows of each protocol's metrics with the most subscribers."""
-    return _by_protocol("14 subscribers", results.where(count=14))
+    return _by_protocol("14 subscribers", results.where({"workload.subscribe.count": 14}))
 
 
 def _by_protocol(heading: str, results: Results) -> Iterator[list[str]]:
