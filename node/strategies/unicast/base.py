@@ -224,4 +224,4 @@ class UnicastStrategy(BaseStrategy, MeshForwarding):
 def _identity(packet: DataPacket) -> Hashable:
     if packet.address is None and isinstance(packet.content, Event):
         return version_of(packet.content.message)
-    return packet.address, type(packet.content)
+    return packet.address, isinstance(packet.content, CentralAck)
