@@ -129,7 +129,7 @@ class Medium:
         self._nav = self._handshakes.nav
         self._rts_threshold = math.inf
         if radio.rts_threshold is not None and radio.carrier_sense:  # without it, hosts share no channel to reserve
-            self._rts_threshold = radio.rts_threshold
+            self._rts_threshold = float(radio.rts_threshold)
         for host in off:
             self._radios[host].on = False
             self._channel.busy_time.switch_off(host, 0.0)
