@@ -111,10 +111,11 @@ def test_rejected_datagrams_do_not_fill_the_journal(tmp_path):
     world = RadioWorld(1, make=partial(JournaledBroker, journal), secret=SECRET)
     contexts = (wire.MacContext(WRONG_KEY, ATTACKER_ADDRESS), None)
     junk = [bytes(2048), *(wire.encode(Peer(7, 1), 1, [hello(1)], context) for context in contexts)]
+    at_start = journal.tell()  # with the settings, which grow with each new key
     for datagram in junk * 1000:
         assert not world.brokers[0].datagram_received(datagram, None, ATTACKER_ADDRESS)
         world.run(0.003)
     world.stop(0)
-    assert journal.tell() < 15_000
+    assert journal.tell() - at_start < 12_000
     (tmp_path / "journal").write_text(journal.getvalue())
     assert list(replay(tmp_path / "journal", pytest.fail)) == world.records
