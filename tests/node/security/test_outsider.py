@@ -116,6 +116,6 @@ def test_rejected_datagrams_do_not_fill_the_journal(tmp_path):
         assert not world.brokers[0].datagram_received(datagram, None, ATTACKER_ADDRESS)
         world.run(0.003)
     world.stop(0)
-    assert journal.tell() - at_start < 12_000
+    assert journal.tell() - at_start < 5_300
     (tmp_path / "journal").write_text(journal.getvalue())
     assert list(replay(tmp_path / "journal", pytest.fail)) == world.records
