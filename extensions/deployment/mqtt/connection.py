@@ -359,6 +359,8 @@ def _no_reply() -> OSError:
 
 def _decode(packet: paho.MQTTMessage) -> Message:
     values = {name: getattr(packet.properties, name) for name in PROPERTIES if hasattr(packet.properties, name)}
+    if "CorrelationData" in values:  # paho gives a view of its buffer
+        values["CorrelationData"] = bytes(values["CorrelationData"])
     pairs = values.pop("UserProperty", ())
     if others := [[name, value] for name, value in pairs if name not in (MARK_PROPERTY, LATE_PROPERTY)]:
         values["UserProperty"] = others
