@@ -19,7 +19,7 @@ def session_token(seed: int, host: int) -> bytes:
 def node_factory(
     seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker
 ) -> Callable[..., object]:
-    """Wrap `make_broker(host, epoch, config, environment, decode)` so that roaming hosts get a RoamingNode."""
+    """Wrap `make_broker(host, epoch, config, environment, decode)` so that `roaming` hosts get a RoamingNode."""
 
     def make(
         host: int,

@@ -21,10 +21,7 @@ CHURN_METRICS = ("ratio_all", "latency_all_p95", "availability")
 METRICS_BY_PREFIX = {
     ("node.reconcile", "node.preset"): ("reconciled_median", "reconciliation_bytes", "misrouted_share"),
     ("node.tree", "node.hello_"): ("outage_median",),
-    ("node.recovery", "node.backfill", "extensions.papers.gossip", "node.carry"): (
-        "recovered_in_time",
-        "recovery_share",
-    ),
+    ("node.recovery", "node.backfill", "node.gossip", "node.carry"): ("recovered_in_time", "recovery_share"),
     ("node.handoff", "node.roam_", "workload.roam"): ("roam_away", "roam_first"),
     ("node.order",): ("misordered",),
     ("workload.flows", "workload.payload", "workload.publish"): ("goodput", "busy_share"),

@@ -73,7 +73,8 @@ def run(args: Arguments) -> int:
         blocked = any(problems for title, problems in sections.items() if title.startswith("mininet"))
         of_world = ["the world mininet is not ready"] if blocked else []
         sections["access points in mininet"] = [*of_world, *installation.missing_for_access_points()]
-        sections["programs for MQTT and Zenoh"] = registry.missing_programs()
+        if registry.built_in():
+            sections["programs for MQTT and Zenoh"] = registry.missing_programs()
     sections["analysis"] = _check_analysis()
     _print_sections(sections)
     if not args.world:

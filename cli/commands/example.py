@@ -31,7 +31,8 @@ def run(args: Arguments) -> int:
             ("Strategies, to edit as plug-ins", examples.strategies()),
             ("Repairs and handoffs, likewise", examples.mechanisms()),
         ):
-            print(f"{title}:")
+            if files:
+                print(f"{title}:")
             for name, path in files.items():
                 print(f"  {name:<16} {examples.describe(path)}")
         print("To copy one and edit it: roamcast example NAME")

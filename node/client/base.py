@@ -137,7 +137,7 @@ class BaseClient[W: Waiter]:
 
     @property
     def denied(self) -> list[str]:
-        """On a roaming host, the subscriptions that a broker had no capacity for. Each also logs a warning."""
+        """On a roaming client, the subscriptions that a broker had no capacity for. Each also logs a warning."""
         return self._session.denied
 
     # ---- calls -----------------------------------------------------------------------------------------------------

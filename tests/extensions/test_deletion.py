@@ -30,7 +30,11 @@ REQUESTS = {
         "check chain-5 --set node.recovery=push": "node.recovery",
         "node --config gossip.toml": "node.gossip_interval",
     },
-    "rivals": {"check chain-5 --set node.strategy=aodv": "node.strategy", "node --config aodv.toml": "node.strategy"},
+    "rivals": {
+        "check chain-5 --set node.strategy=aodv": "node.strategy",
+        "node --config aodv.toml": "node.strategy",
+        "example aodv": "aodv",
+    },
 }
 NODE_FILES = {"gossip.toml": "[node]\ngossip_interval = 2", "aodv.toml": '[node]\nstrategy = "aodv"'}
 
@@ -78,6 +82,12 @@ def test_every_extension_is_covered():
 def test_simulated_runs_keep_their_digests(copy, whole):
     assert all("delivered" in line for line in whole)
     assert digests(copy) == whole
+
+
+def test_a_scenario_of_the_core_is_checked(copy):
+    done = roamcast(copy, "check park-30")
+    assert done.returncode == 0, done.stderr
+    assert "park-30: OK" in done.stdout
 
 
 def test_a_run_with_planned_stops_is_measured(copy):

@@ -81,7 +81,8 @@ def copy(name: str, folder: Path) -> dict[Path, bool]:
     """
     known = scenarios() | studies() | strategies() | mechanisms()
     if name not in known:
-        raise ScenarioError([f"{name}: no such example; {suggest(name, known)}"])
+        remedy = installed.why_missing("choices", f"strategy={name}") or suggest(name, known)
+        raise ScenarioError([f"{name}: no such example; {remedy}"])
     copies = {folder / file: data for file, data in _contents(known[name]).items()}
     edited = {path for path, data in copies.items() if path.exists() and path.read_bytes() != data}
     if (own := folder / known[name].name) in edited:

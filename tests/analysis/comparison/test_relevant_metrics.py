@@ -14,6 +14,7 @@ MEASURED = {"outage_median": 1.0, "misordered": 1.0, "recovery_share": 0.1, "ava
         (["radio.loss"], {}, []),
         (["node.hello_interval"], {}, ["outage_median"]),
         (["node.backfill", "node.gossip_interval"], {}, ["recovery_share"]),
+        (["node.gossip_interval"], {}, ["recovery_share"]),
         (["radio.loss"], {"host_churn": 2.0}, ["availability"]),
     ],
 )
