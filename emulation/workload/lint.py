@@ -152,6 +152,7 @@ def _expects_delivery(
         for event in matches[text]
     )
     retained = _retained_sources(scenario)
+    is_durable = scenario.workload.catch_up  # such a subscription outlasts its host's downtime
     for comparisons, (host, period, event) in enumerate(candidates):
         if event.source in retained and host != event.host and run.window[0] <= period.begin <= run.last_measured:
             return True
@@ -160,7 +161,7 @@ def _expects_delivery(
             and run.due(event.time) <= (period.until or math.inf)
             and host != event.host
             and _is_measured(scenario, downtime, event)
-            and not is_down(downtime, host, event.time - run.grace, run.due(event.time))
+            and (is_durable or not is_down(downtime, host, event.time - run.grace, run.due(event.time)))
         ):
             return True
     return False

@@ -7,7 +7,7 @@ before it.
 """
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
@@ -234,13 +234,15 @@ class DurableParticipant(Layer):
     # ---- a short life, as of a sensor that wakes, publishes and ends
     def greeting(self) -> list[wire.Message]:
         """Return the messages that tell a new roaming client or neighbor whether any node has durable subscribers."""
-        return list(self._audience_copies())
+        copy = self._audience_copy()
+        return [] if copy is None else [copy]
 
-    def _audience_copies(self) -> Iterator[wire.Heartbeat]:
-        if self._subscriber_heartbeat is not None and self._has_audience():
-            silence = 0.0 if self._subscribers else self._real(self._env.now() - self._subscriber_heard_at)
-            age = min(int(silence * 1000), MAX_HEARTBEAT_AGE)
-            yield self._subscriber_heartbeat._replace(age=age, route=(), greeting=greeting.COPY)
+    def _audience_copy(self) -> wire.Heartbeat | None:
+        if self._subscriber_heartbeat is None or not self._has_audience():
+            return None
+        silence = 0.0 if self._subscribers else self._real(self._env.now() - self._subscriber_heard_at)
+        age = min(int(silence * 1000), MAX_HEARTBEAT_AGE)
+        return self._subscriber_heartbeat._replace(age=age, route=(), greeting=greeting.COPY)
 
     def admitted(self, absence: float) -> None:
         """Send a heartbeat at once if one is about to leave, so that it precedes a roaming client's buffered events."""
@@ -270,10 +272,9 @@ class DurableParticipant(Layer):
         if not self._is_present(peer.node, HEARTBEAT_INTERVAL):
             self.trigger_heartbeat()
         has_audience = self._is_present(peer.node, ABSENCE) and self._heartbeats[peer.node][0].epoch == peer.epoch
-        if not has_audience:
-            for heartbeat in self._audience_copies():
-                if self._budget.has_spare_room():
-                    self._send(heartbeat)
+        copy = None if has_audience else self._audience_copy()
+        if copy is not None and self._budget.has_spare_room():
+            self._send(copy)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self._neighbors -= 1

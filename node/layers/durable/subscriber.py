@@ -163,9 +163,11 @@ class Subscriber:
             self._resume_soon()
 
     def lags(self) -> list[Lag]:
-        """Return the lag behind each known publisher."""
+        """Return the lag behind each known publisher whose events the subscriber wants."""
         lags = []
         for publisher, stream in sorted(self._streams.items()):
+            if not self._wants_events(stream.cursor):
+                continue
             heard_at = stream.end.heard_at
             silence = None if heard_at is None else round((self._env.now() - heard_at) * self._time_scale, 3)
             lags.append(Lag(publisher, stream.end.lag(stream.cursor), silence))
@@ -272,7 +274,10 @@ class Subscriber:
     # ---- Sink
     def is_ready(self, cursor: Cursor) -> bool:
         """Return whether the program takes updates from the cursor's publisher."""
-        return self._credit > 0 and bool(self.filters.starts or self.filters_for(cursor).starts)
+        return self._credit > 0 and self._wants_events(cursor)
+
+    def _wants_events(self, cursor: Cursor) -> bool:
+        return bool(self.filters.starts or self.filters_for(cursor).starts)
 
     def filters_for(self, cursor: Cursor) -> OwnFilters:
         """Return the filters of the subscriptions, and of the claims that are open at the cursor's publisher."""

@@ -9,6 +9,7 @@ SUBSCRIBE = "workload.subscribe[0]"
 PUBLISH = "workload.publish[0]"
 FLOOD = {"node.tree": "none", "node.strategy": "flood", "node.flood_rate": 200}
 SMALL_CACHE = {"node.recovery": "push", "node.cache_bytes": 4000}
+NAPPING = {"churn": {"hosts": [1], "distribution": "fixed", "uptime": 2, "downtime": 8}}
 WARNINGS = [
     ("unmatched-filter", SUBSCRIBE, flow(event={"a": "2"}), flow()),
     ("unmatched-filter", SUBSCRIBE, flow({"filter": "a > 1 and a < 0"}), flow()),
@@ -18,6 +19,7 @@ WARNINGS = [
     ("unmeasured-subscription", SUBSCRIBE, flow({"hosts": [0]}), flow({"hosts": [1]})),
     ("unmeasured-subscription", SUBSCRIBE, flow({"until": 14}), flow({"until": 15})),
     ("unmeasured-subscription", SUBSCRIBE, flow({"on": 5, "off": 5}), flow({"on": 30, "off": 5})),
+    ("unmeasured-subscription", SUBSCRIBE, flow({"hosts": [1]}) | NAPPING, {"workload.catch_up": True}),
     ("simultaneous-events", "workload.publish", flow(hosts=None, every=None, at=20), flow(hosts=None, spread=0)),
     ("oversized-event", "node.channel_queue", flow(payload=5000) | {"node.channel_queue": 4096}, flow(payload=3000)),
     ("oversized-event", "node.cache_bytes", flow(payload=5000) | SMALL_CACHE, flow(payload=2000)),

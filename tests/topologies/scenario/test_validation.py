@@ -154,7 +154,10 @@ ONE_PROBLEM = [
     ({"run": "duration = 0"}, "run.duration: found 0; expected above 0"),
     ({"run": "duration = 60\nseed = -1"}, "run.seed: found -1; expected 0 or more"),
     ({"hosts": "count = 0"}, "hosts.count: found 0; expected 1 or more"),
-    ({"mobility": 'model = "random_waypoint"\narea = [300, 200, 100, 50, 1]'}, "expected [width, height], or [x_min, y_min"),
+    (
+        {"mobility": 'model = "random_waypoint"\narea = [300, 200, 100, 50, 1]'},
+        "expected [width, height], or [x_min, y_min",
+    ),
     (
         {"mobility": 'model = "random_waypoint"\narea = [1e-5, 1e-5]\npause = [0, 0]'},
         "mobility.area: found legs so short that there are",

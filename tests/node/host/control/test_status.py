@@ -78,6 +78,15 @@ def test_status_shows_the_lag_behind_a_publisher_and_when_it_was_last_heard():
     assert "\n0          2 events  31 s ago  reader\n" in "\n".join(format_status(status))
 
 
+def test_a_durable_subscriber_without_subscriptions_has_no_lag():
+    world, program = subscribed_chain(2)
+    for text in list(program.checkpoint.subscriptions):
+        program.unsubscribe(text)
+    world.publish()
+    world.run(20)
+    assert node_status(world.brokers[1], Totals(1), 0)["lags"] == []
+
+
 def test_a_walker_and_its_brokers_show_each_other_on_every_move():
     world = World(2, devices=1)
     walker = 2
