@@ -9,7 +9,7 @@ from roamcast.cli.commands.analyse import add_full, print_results
 from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
 
-HELP = "make a run of another system's tables or captures, such as those of ns-3 or a testbed, and analyse it"
+HELP = "make a run of the tables or captures of ns-3, a testbed or another system, and analyse it"
 _FILES = {
     "publications": "a table with the columns time, host and id, and optionally destination, bytes and attributes",
     "receptions": "a table with the columns time, host and id, and optionally source",

@@ -19,6 +19,7 @@ def loaded(path):
     try:
         with patch.dict(os.environ, ROAMCAST_ROUTING_PLUGINS=str(path)):
             config.keys.cache_clear()
+            config._users.cache_clear()
             with (
                 patch.object(core, "STRATEGIES", implementations("strategy")),
                 patch.object(core, "RECONCILERS", implementations("reconcile")),
