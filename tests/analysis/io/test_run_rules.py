@@ -67,7 +67,7 @@ def test_only_a_run_that_was_cut_short_loses_the_end_of_its_window(ended, last, 
 
 def test_the_measurement_has_each_setting_in_its_place():
     run = run_with(grace=2.0, scenario={"node": {"tree": "none", "retransmission": False}}, has_world_records=False)
-    assert run.measurement == ((5, 50), 2, 10, False, True, False, {}, 60)
+    assert run.measurement == ((5, 50), 2, 10, False, True, False, {}, 60, frozenset())
     assert math.isnan(run_with(manifest={"clocks": [{"node": 0, "error": 1.0}]}).measurement.clock_error)
 
 
