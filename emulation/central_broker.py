@@ -7,7 +7,6 @@ import numpy as np
 
 from roamcast.emulation.workload import strategy_support
 from roamcast.mobility import Movement
-from roamcast.node.schema import config
 from roamcast.node.strategies.unicast.packets import DESTINATION, flow_destination, is_flow_filter
 from roamcast.topologies import Scenario
 from roamcast.topologies.scenario.inputs.churn import churn
@@ -17,13 +16,13 @@ SNAPSHOTS = 20  # Times at which the hosts' distances from their center are meas
 
 def node_settings(scenario: Scenario, hosts: Iterable[int]) -> dict[int, dict[str, Any]]:
     """Return all keys of [node] for each of these hosts, with its overrides and `derived_settings`."""
-    derived = derived_settings(scenario, scenario.movement()) if _has_central_broker(scenario) else {}
+    derived = derived_settings(scenario, scenario.movement()) if scenario.has_central_broker else {}
     return {host: values | derived for host, values in scenario.node_settings(hosts).items()}
 
 
 def derived_settings(scenario: Scenario, movement: Movement) -> dict[str, Any]:
     """Return the keys of [node] that follow from the movement and the workload. Most strategies have none."""
-    if not _has_central_broker(scenario):
+    if not scenario.has_central_broker:
         return {}
     place = scenario.node.central_broker
     if place < 0:
@@ -33,17 +32,11 @@ def derived_settings(scenario: Scenario, movement: Movement) -> dict[str, Any]:
 
 def describe(scenario: Scenario) -> list[str]:
     """Return a line on the central broker, or none if the workload has only flows between brokers."""
-    workload = scenario.workload
-    is_needed = workload.kinds or workload.subscribe or workload.roam or not scenario.node.direct_flows
-    if not is_needed or not _has_central_broker(scenario):
+    if not scenario.has_central_broker or not scenario.needs_central_broker:
         return []
     derived = derived_settings(scenario, scenario.movement())
     flows = "" if derived["direct_flows"] else ", also for flows"
     return [f"Central broker: {scenario.naming.describe(derived['central_broker'])}{flows}"]
-
-
-def _has_central_broker(scenario: Scenario) -> bool:
-    return "central_broker" in config.enabled_features(scenario.node.model_dump())
 
 
 def most_central_broker(scenario: Scenario, movement: Movement) -> int:

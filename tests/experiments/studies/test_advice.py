@@ -152,6 +152,7 @@ def test_only_variants_with_an_effect_are_chosen():
         "wider first request",
         "default strategy",
         "shortest paths",
+        "no backfill",  # of the central broker
     ]
     assert "quicker beacons" not in chosen("chain-5", ["detection"], strategy="flood")
     assert "no handoff" not in chosen("chain-5")
