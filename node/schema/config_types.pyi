@@ -46,7 +46,7 @@ class Keys:
     join_wait: float = 0.5  # s: how long to wait for the reply to a join request; proportionally longer beyond 10 hops
     merge_wait: float = 0.3  # s: how long a leader collects merge offers
     seeds: str = ""  # the brokers to contact first, as a list of ADDRESS or ADDRESS:PORT; in a scenario also hosts by id or name, and the first three if empty
-    backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: the tree resends no missed events, nor does a central broker, and mpl and shortest_path only those of the last 10 s
+    backfill_window: float = 120.0  # s: the longest outage whose events are backfilled when hosts meet again, within cache_bytes; 0: the tree and a central broker resend no events, and mpl and shortest_path only those of the last 10 s
     selfish: bool = False  # take part in routing, but forward, carry and resend no event that was published at another node; for experiments with single hosts or groups
     overhearing: bool = True  # deliver an event that was heard on its way to others if the tree does not bring it within a second; not with recovery or order
     unsubscription_timer: float = 2.0  # s: T_u, the delay before a lost link's subscriptions are withdrawn

@@ -30,10 +30,11 @@ def test_each_counter_starts_at_zero_and_takes_only_finite_amounts():
         with pytest.raises(ValueError, match=name):
             node.strategy.count(name, amount)
     counted = [(record["name"], record["amount"]) for record in node.of_kind("counted")]
-    assert counted == [("route_discoveries", 0), ("link_breaks", 0), ("link_breaks", 2.5)]
+    names = ["route_discoveries", "link_breaks", "central_retries", "central_given_up"]
+    assert counted == [*((name, 0) for name in names), ("link_breaks", 2.5)]
 
 
-def test_a_message_reaches_the_strategy_with_its_last_hop_unless_it_is_unknown_or_malformed():
+def test_a_message_reaches_the_strategy_with_its_origin_unless_it_is_unknown_or_malformed():
     node = MeshNode("aodv")
     received = []
     node.strategy.on_message = lambda *arguments: received.append(arguments)
@@ -42,7 +43,7 @@ def test_a_message_reaches_the_strategy_with_its_last_hop_unless_it_is_unknown_o
     for message in (envelope, envelope._replace(kind="Other"), *[envelope._replace(kind="RouteReply")] * 2):
         node.receive(2, message)
     node.broker.routed_message((5, 3, 0), envelope)
-    assert (received, node.drops()) == ([(2, error), (3, error)], {"misplaced": 1, "field": 2})
+    assert (received, node.drops()) == ([(2, error), (5, error)], {"misplaced": 1, "field": 2})
     with pytest.raises(ValueError, match="tuple is not in Aodv.messages"):
         node.strategy.broadcast((1, 2))
 

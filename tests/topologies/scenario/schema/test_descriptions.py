@@ -15,7 +15,7 @@ DIMENSIONLESS = {
     *"burst chance dropped exponent gossip_forward gossip_subscribers groupsize_E groupsize_S jitter loss".split(),
     *"night pGroupChange pauseProb publish_jitter records_lost roam_margin share speedChangeProb turnProb".split(),
     *"choice crash_share event exponential half_width modeDelta normal shape uniform walk weights within zipf".split(),
-    *"flood_probability link_fraction nakagami_m time_scale".split(),
+    *"alpha flood_probability link_fraction nakagami_m time_scale".split(),
 }
 
 
