@@ -30,7 +30,7 @@ def test_the_kernels_use_the_documented_schemas():
 
 def test_every_table_with_times_says_whether_a_row_is_in_the_window():
     without = {name for name in TABLES if "in_window" not in arrow_schema(name).names}
-    assert without == {*RUN_TABLES, "warnings", "messages", "energy", "budget"}  # These hold totals.
+    assert without == {*RUN_TABLES, "warnings", "messages", "energy", "budget", "hosts", "attributes"}  # no times
 
 
 def test_no_table_is_named_like_a_record_kind():
@@ -38,7 +38,8 @@ def test_no_table_is_named_like_a_record_kind():
 
 
 def test_every_quantity_has_a_unit():
-    for columns in (*(table.columns for table in TABLES.values()), *map(record_fields, records.schemas())):
+    tables = [table for name, table in TABLES.items() if name != "attributes"]  # only publishers know those units
+    for columns in (*(table.columns for table in tables), *map(record_fields, records.schemas())):
         assert all(column.unit for column in columns if column.type == "double")
 
 

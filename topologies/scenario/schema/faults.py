@@ -1,6 +1,7 @@
 """[[faults]]: hosts that stop, crash and return, links that are cut and restored, and corrupted routing state."""
 
 import math
+import operator
 from collections.abc import Iterable
 from typing import Annotated, Literal
 
@@ -22,7 +23,7 @@ class HostFault(Section):
     state_from: NotNegative | None = Field(
         None, description='s: with "start", the node comes back with the routing table that it had at this time'
     )
-    reboot: bool = Field(False, description=f'with "stop" or "crash": {REBOOT}')
+    reboot: bool = Field(False, exclude_if=operator.not_, description=f'with "stop" or "crash": {REBOOT}')
 
 
 class Outage(Section):
@@ -36,7 +37,7 @@ class Outage(Section):
     group: str | None = Field(None, description="the members of this group")
     root: bool = Field(False, description="the host that is then the root of the largest tree")
     duration: Positive | None = Field(None, description="s: the hosts start again after this time; by default never")
-    reboot: bool = Field(False, description=f"{REBOOT}; not with `root`")
+    reboot: bool = Field(False, exclude_if=operator.not_, description=f"{REBOOT}; not with `root`")
 
     @property
     def end(self) -> float:
