@@ -70,7 +70,8 @@ def test_ruff_holds_exactly_the_files_of_devices_and_of_mininet_to_their_pythons
 def test_no_other_file_imports_from_the_future(older_targets):
     sources = [path for path in tracked_files() if path.suffix == ".py" and not relative(path).startswith("tests/")]
     with_future = {relative(path) for path in sources if "from __future__" in path.read_text()}
-    assert with_future - older_targets.keys() == {"analysis/api.py", "src/roamcast/api.py"}  # for `inspect.signature`
+    for_signatures = {"analysis/api.py", "analysis/report/studies/comparison.py", "src/roamcast/api.py"}
+    assert with_future - older_targets.keys() == for_signatures  # `inspect.signature` would need their late imports
 
 
 @pytest.mark.needs(DEBIAN_PYTHON)

@@ -1,5 +1,7 @@
 """Comparisons as text, as a DataFrame, and as JSON, CSV, LaTeX or HTML files."""
 
+from __future__ import annotations
+
 import html
 import json
 import math
