@@ -250,6 +250,6 @@ def test_after_a_power_cut_the_unsynced_events_come_again_and_violate_nothing(tm
     assert len(set(delivered)) == 11
     assert 0 < len(delivered) - 11 <= 6
     numbers = analyse_run(run).numbers
-    assert (numbers["ratio_all"], numbers["safety_violations"]) == (1, 0)
+    assert [numbers[key] for key in ("ratio_all", "twice", "unpublished", "unsubscribed")] == [1, 0, 0, 0]
     journal = sorted(run.glob("journal*/*"))[2]
     assert [record["event"] for record in replay(journal) if record["kind"] == "delivered"] == delivered
