@@ -101,7 +101,7 @@ def test_the_server_ends_with_a_command_that_does_not_hand_it_back(folder):
 
 def test_the_server_ends_if_its_folder_is_deleted(folder):
     server = use(folder)
-    shutil.rmtree(folder)
+    folder.rename(folder.with_name("trash"))  # in one step, since the starting timer may add a file meanwhile
     assert server.wait(60) < 0
 
 
