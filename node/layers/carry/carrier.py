@@ -158,9 +158,9 @@ class Carrier:
             self._discard(event)
             if size_of(event) > self._store.max_bytes:
                 self._record_eviction(event)
-        if entry is None:
+        if entry is None or value is None:
             return
-        is_raised_here = key_of(entry.event) != key_of(event) or revision_of(entry.event) > revision_of(event)
+        is_raised_here = value.overrules(event)
         self._replicate(entry, 0, None if is_raised_here else previous_hop)
         if is_raised_here:  # a roaming client may have preferred the loser
             self._env.call_later(0.0, lambda: self._deliver(entry.event, entry.published_at))

@@ -28,6 +28,10 @@ class Value(NamedTuple):
         """Return whether an event with this value's key is an earlier value."""
         return key_of(self.entry.event) != key_of(event)
 
+    def overrules(self, event: AnyEvent) -> bool:
+        """Return whether the sender of an event with this value's key holds a loser, or too low a revision."""
+        return self.supersedes(event) or revision_of(self.entry.event) > revision_of(event)
+
     def add_recipient(self, client: str) -> bool:
         """Note a delivery to a local client, and return whether it is the first."""
         is_first = client not in self.clients

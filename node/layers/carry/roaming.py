@@ -14,10 +14,10 @@ from roamcast.node.core.roaming.node import BaseRoamingNode
 from roamcast.node.layers.carry.offers import BATCH_BYTES, BATCH_EVENTS, make_offer
 from roamcast.node.layers.carry.persistence import SavedReplicas
 from roamcast.node.layers.carry.retained import RetainedValues
-from roamcast.node.layers.carry.write_order import new_write, revision_of
+from roamcast.node.layers.carry.write_order import new_write
 from roamcast.node.storage import Opened
 from roamcast.node.types import LinkId
-from roamcast.node.wire.events import AnyEvent, age_of, key_of, untagged
+from roamcast.node.wire.events import AnyEvent, age_of, untagged
 from roamcast.node.wire.options import options_of
 
 # A write is offered after this many seconds, in which PUBLISH has usually brought it. Each offer costs the broker a
@@ -72,7 +72,7 @@ class RoamingValues(Layer):
             self._forget(old.entry)
         if value is None:
             return
-        is_overruled = key_of(value.entry.event) != key_of(event) or revision_of(value.entry.event) > revision_of(event)
+        is_overruled = value.overrules(event)
         if is_owed or is_overruled:
             self._owed[value.entry] = self._unoffered[value.entry] = None
             self._offer_after(0.0 if is_overruled else OFFER_DELAY)
