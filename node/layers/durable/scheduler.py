@@ -5,8 +5,8 @@ around the subscriber. For the rest of the path, a growing round trip is the sig
 
 A stream has at most one *transfer*. A *probe* sends a single request, and becomes an ordinary transfer if it gets a
 reply or the stream asks for a fetch. An ordinary transfer repeats its requests until the stream is no longer behind, or
-PATIENCE has run out. Probes are speculative recovery. Only the last two requests of a transfer can be answered, and
-the first reply closes both.
+PATIENCE has run out. Probes are speculative recovery. The first reply closes all open requests of its transfer. Even
+a reply that is too late to count tells the round trip, so that the next request waits long enough for its own.
 """
 
 import math
@@ -17,11 +17,13 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.core.base.interfaces import LocalNode
 from roamcast.node.core.link.channel_load import ChannelLoad
+from roamcast.node.core.link.congestion import clamp
 from roamcast.node.core.link.recovery_budget import RecoveryBudget
 from roamcast.node.environment import Timer
 from roamcast.node.layers.durable.fetcher import Request
 from roamcast.node.layers.durable.log_server import MAX_BATCH_BYTES
 from roamcast.node.layers.durable.stream import Stream
+from roamcast.node.util.containers import BoundedDict
 
 # A batch may hold at least this many bytes, so that an event of one datagram needs one request. Batches also start at
 # this size, and grow by it.
@@ -43,6 +45,8 @@ TURN_BATCHES = 8
 # An unanswered request is repeated after these numbers of seconds, and the last one repeats. The delay doubles because
 # congestion may be the cause.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
+# This many requests of a transfer stay open, because a slow route can take longer than several of those delays.
+OPEN_REQUESTS = len(RETRY_DELAYS) + 1
 # Requests continue for this many seconds after the publisher has last shown that the stream is behind. That is just
 # over the interval between heartbeats, so the requests to a present publisher do not stop.
 PATIENCE = 16.0
@@ -74,7 +78,18 @@ class _Transfer:
     failures: int = 0
     batches: int = 0  # that have advanced the stream
     max_bytes: int = MIN_BATCH_BYTES
-    requests: dict[int, Request] = field(default_factory=dict)  # by number
+    round_trip: float = 0.0  # of the latest reply
+    requests: BoundedDict[int, Request] = field(default_factory=lambda: BoundedDict(OPEN_REQUESTS))  # by number
+
+    def timeout(self) -> float:
+        """Return how long the next request waits for its reply."""
+        backoff = RETRY_DELAYS[min(self.failures, len(RETRY_DELAYS) - 1)]
+        return clamp(2 * self.round_trip, backoff, RETRY_DELAYS[-1])
+
+    def expects_reply(self, now: float) -> bool:
+        """Return whether a request has left so lately that its reply may be on its way."""
+        patience = max(self.round_trip, TARGET_ROUND_TRIP)
+        return self.had_route and any(now - request.sent_at < patience for request in self.requests.values())
 
     def keeps_turn(self) -> bool:
         """Return whether the next request goes before those of other streams."""
@@ -147,7 +162,7 @@ class FetchScheduler:
         """Send a stream's next request now, unless a reply may be on its way. Earlier failures no longer count."""
         now = self._env.now()
         transfer = self._transfers.get(stream)
-        if transfer is None or any(now - one.sent_at < TARGET_ROUND_TRIP for one in transfer.requests.values()):
+        if transfer is None or transfer.expects_reply(now):
             return
         if transfer.requests:  # the lost one holds up no other stream
             self._free_at = min(self._free_at, now)
@@ -169,16 +184,15 @@ class FetchScheduler:
         now = self._env.now()
         request = transfer.requests[reply.request]
         round_trip = now - request.sent_at
+        transfer.round_trip = round_trip if transfer.had_route else 0.0  # the wait for a route is no sign of congestion
         if (request.message.position is None or reply.needs_deadline) and round_trip > request.timeout:
             # On the request's arrival, the subscriptions may have been older than the request said. The reply could
             # then skip events.
             return
         transfer.requests.clear()
         self._charge(stream, transfer, self._budget.load.unicast_airtime(len(wire.encode_message(reply))))
-        if not transfer.had_route:  # the wait for the route is no sign of congestion
-            round_trip = 0.0
-        self._free_at = now + min(max(round_trip, MIN_PAUSE), MAX_PAUSE)
-        if round_trip > TARGET_ROUND_TRIP:
+        self._free_at = now + clamp(transfer.round_trip, MIN_PAUSE, MAX_PAUSE)
+        if transfer.round_trip > TARGET_ROUND_TRIP:
             transfer.max_bytes = max(transfer.max_bytes // 2, MIN_BATCH_BYTES)
         else:
             transfer.max_bytes = min(transfer.max_bytes + MIN_BATCH_BYTES, MAX_BATCH_BYTES)
@@ -235,10 +249,9 @@ class FetchScheduler:
         if is_retry or is_free:
             transfer.max_bytes = MIN_BATCH_BYTES
         number = self._env.random.getrandbits(32)
-        delay = RETRY_DELAYS[min(transfer.failures, len(RETRY_DELAYS) - 1)]
+        delay = transfer.timeout()
         request = stream.request(self._local, number, transfer.max_bytes, delay, has_room=not is_free)
-        # The previous request stays open, because a long route can take longer than the first delay.
-        transfer.requests = dict([*list(transfer.requests.items())[-1:], (number, request)])
+        transfer.requests.put(number, request)
         transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
         transfer.failures += 1
         if transfer.is_probe:

@@ -67,10 +67,12 @@ def test_an_event_behind_the_hole_renews_the_patience(has_new_event):
     assert node.request_times[-1] // PATIENCE == has_new_event
 
 
-def test_a_reply_restores_the_shortest_delay_before_a_retry():
+def test_a_prompt_reply_restores_the_shortest_delay_before_a_retry():
     node = LoneSubscriber(must_fetch=True)
     for _ in range(2):
-        node.run(7)
+        count = len(node.requests)
+        while len(node.requests) < count + 3:
+            assert node.advance()
         answer_after(node, 0.0)
         node.run(RETRY_DELAYS[0])
         assert [request.is_retry for request in node.requests[-2:]] == [False, True]
@@ -92,6 +94,15 @@ def test_a_very_late_reply_causes_only_a_limited_pause():
     node = LoneSubscriber(must_fetch=True)
     node.run(7)  # into the longest interval between retries
     assert answer_after(node, 3.0) == pytest.approx(MAX_PAUSE)
+
+
+def test_a_request_waits_for_twice_the_last_round_trip():
+    node = LoneSubscriber(must_fetch=True)
+    for round_trip in (0.8, 1.3, 2.2):
+        answer_after(node, round_trip)
+    assert not any(request.is_retry for request in node.requests)
+    node.run(2 * 2.2)
+    assert node.requests[-1].is_retry
 
 
 def test_batches_grow_while_they_are_fast_and_halve_when_one_is_slow():
