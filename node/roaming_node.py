@@ -15,7 +15,7 @@ from roamcast.node.environment import Environment
 from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.evictions import EvictionNotices
 from roamcast.node.layers.carry.roaming import RoamingValues
-from roamcast.node.layers.durable.participant import DurableParticipant, Message
+from roamcast.node.layers.durable.participant import DurableParticipant
 from roamcast.node.layers.durable.program import Claim
 from roamcast.node.layers.durable.subscriber import OnUpdate
 from roamcast.node.layers.signatures import Signatures
@@ -44,7 +44,7 @@ class RoamingNode(BaseRoamingNode):
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
         budget = RecoveryBudget(self.endpoint, self.load)
         self.durable = DurableParticipant(
-            self.endpoint, self.database, self.clients, self.signatures, self._send_durable, budget, is_relay=False
+            self.endpoint, self.database, self.clients, self.signatures, self.send_to_broker, budget, is_relay=False
         )
         self.install(
             self._create_stall_detection(),
@@ -67,11 +67,6 @@ class RoamingNode(BaseRoamingNode):
 
     def _link_stalled(self, link: LinkId) -> None:
         self._keepalive.on_stall(urgent_timeout(self.config.base_rate, self._monitor, self.env.now()))
-
-    def _send_durable(self, message: Message) -> bool:
-        """Return True, because only the broker knows whether it has a route."""
-        self.send_to_broker(message)
-        return True
 
     def drain(self, done: Callable[[], object]) -> None:
         """Call `done` once a broker has all events and durable subscribers have fetched, within `STOP_DEADLINE`.

@@ -197,12 +197,14 @@ class BaseRoamingNode(Node):
 
     # ---- inputs
     def start(self) -> None:
-        """Start listening for beacons."""
+        """Listen for beacons, and ask for brokers, since a host that wakes may sleep again before the next beacon."""
         self.endpoint.start()
         self.database.open()
         self.endpoint.traffic.start()
         self.parts.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._poll)
+        if self.config.is_active("greetings"):
+            self.env.call_later(0.0, self._search)
 
     def stop(self) -> None:
         """Shut down, and notify the broker that the client will not return."""

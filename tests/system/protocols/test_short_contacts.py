@@ -51,6 +51,36 @@ def test_a_subscriber_that_sleeps_gets_all_its_commands(awake, keys):
     assert commands(sleeper(awake, seed=3, **keys)) == [1, 2, 3, 4, 5]
 
 
+def test_a_roaming_client_that_wakes_does_not_wait_for_a_beacon():
+    net = FaultNetwork(2, roaming=[1])
+    net.set_links([(0, 1)])
+    net.start(0)
+    for _ in range(6):
+        net.run(5.1)  # each waking meets the beacons at another phase
+        net.start(1)
+        net.run(0.05)
+        assert net.nodes[1].broker == 0
+        net.end(1, "crash", reboot=True)
+
+
+def test_a_roaming_client_that_wakes_asks_again_as_soon_as_it_has_a_broker():
+    net = FaultNetwork(3, roaming=[2])
+    net.set_links([(0, 1), (1, 2)])
+    net.start()
+    reader = net.subscribe(2)
+    net.run(6)
+    commands = [net.publish(0).id]
+    net.run(2)
+    for _ in range(3):
+        net.end(2, "stop", reboot=True)
+        net.run(1)
+        commands.append(net.publish(0).id)
+        net.run(20)
+        net.start(2)
+        net.run(0.25)
+        assert [delivery.id for delivery in reader.deliveries] == commands
+
+
 def test_a_publisher_that_wakes_for_half_a_second_hands_over_its_log():
     net = FaultNetwork(3)
     net.set_links([(0, 1)])
