@@ -96,11 +96,11 @@ class Reader:
 class FaultNetwork:
     """Hosts begin off and out of each other's range. Each node has a random epoch and a clock of its own.
 
-    The hosts in `synchronized` know the date. `rate` (bit/s) is that of slow links, which are shaped as by `tc`, so
-    that their long frames do not collide.
+    The hosts in `synchronized` know the date. `rate` (bit/s) is that of slow links. Without `collides`, they are
+    shaped as by `tc`.
     """
 
-    def __init__(self, hosts, seed=0, roaming=(), synchronized=(), rate=None, loss=0.0, **config):
+    def __init__(self, hosts, seed=0, roaming=(), synchronized=(), rate=None, collides=True, loss=0.0, **config):
         self.hosts = range(hosts)
         self.roaming = frozenset(roaming)
         self.synchronized = synchronized
@@ -118,7 +118,7 @@ class FaultNetwork:
         self.clock = Clock()
         self.sim = Simulation(
             mobility.Movement(list(map(str, self.hosts)), places, END),
-            UnitDiskRadio(loss=loss, carrier_sense=rate is None, **rates),
+            UnitDiskRadio(loss=loss, carrier_sense=collides, **rates),
             NodeConfig(**rates, **config),
             seed,
             END,

@@ -10,17 +10,19 @@ import gc
 import random
 import sys
 import time
-from itertools import combinations, pairwise
+from itertools import combinations, pairwise, product
 
 from roamcast.node.storage import PARTS
 from tests.support.fault_network import FaultNetwork, Watcher
 
 STEPS = 8
 KEYS = "valve", "mode"
-SLOW_RATE = 128e3  # bit/s
+LARGE = 60_000  # bytes of an event that takes much of a short contact
+BACKLOG = 6  # such events, which take several contacts
+SLOW_RATE = 100e3  # bit/s
+SLOW_CONTACT = 6.0  # s, which on such links allow for a few round trips over three hops
 RECOVERY_TIME = 90.0  # s in a connected network
 IDLE_CONTACTS = 5  # in a row that may bring no progress
-SLOW_IDLE_CONTACTS = 15  # the same on slow links, where greetings lack room and a contact must meet a heartbeat
 ABSENCE = 5.1, 6.0  # s between two contacts, which outlast a clean stop and the loss of a neighbor
 # Ages tell two writes apart that lie this many seconds apart, and also a write from a boot.
 RESOLUTION = 3.0
@@ -42,18 +44,23 @@ class History:
         hosts = rng.choice([2, 3, 3, 3, 4])
         self.last = hosts - 1
         self.is_slow = rng.random() < 0.15
+        # Such a radio needs `time_scale`. Without it, the rules must hold, but a short contact may pass unused.
+        self.is_jammed = self.is_slow and seed % 2 == 0
         self.net = FaultNetwork(
             hosts,
             seed,
             roaming=[self.last] if rng.random() < 0.4 else [],
             synchronized=rng.choice([(), (), range(hosts), rng.sample(range(hosts), 2)]),
             rate=SLOW_RATE if self.is_slow else None,
+            collides=not self.is_slow or self.is_jammed,
             loss=rng.choice([0.0, 0.0, 0.1]),
         )
         self.row = set(pairwise(range(hosts)))
         # Each history favors other steps (swarm testing: Groce et al., ISSTA 2012).
         usual = {self.publish: 3, self.write: 5, self.move: 3, self.end: 4, self.meet: 1, self.fill_disk: 0.5}
         self.weights = {step: weight * rng.choice([0.2, 1, 3]) for step, weight in usual.items()}
+        self.held = {}  # the latest value seen, by host and key
+        self.superseded = {}  # a later write with which a host has replaced a value, by that value's id
         self.log = []  # the steps, for the reader of a failure
 
     def run(self):
@@ -70,6 +77,8 @@ class History:
         net.run(rng.choice([0.1, 3.0]))
         for _ in range(STEPS):
             self.take_step()
+        if rng.random() < 0.15:
+            self.contend()
         self.recover()
 
     def take_step(self):
@@ -79,6 +88,16 @@ class History:
         self.note(step.__name__, host)
         step(host)
         net.run(self.rng.choices([0.002, 0.3, 1.5, 4.0], [2, 3, 3, 2])[0])
+        self.watch_values()
+
+    def watch_values(self):
+        net = self.net
+        for host, key in product(net.hosts, KEYS):
+            if net.nodes[host] and (value := net.publications.get(net.value_at(host, key))):
+                before = self.held.get((host, key), value)
+                if before.time < value.time and value.is_confirmed:
+                    self.superseded[before.id] = value
+                self.held[host, key] = value
 
     def note(self, *words):
         self.log.append((round(self.net.clock.time, 3), *words))
@@ -86,7 +105,7 @@ class History:
     # ---- steps
     def publish(self, host):
         for _ in range(self.rng.choice([1, 1, 2, 6])):
-            size = self.rng.choices([0, 200, 3000, 3000 if self.is_slow else 60_000], [18, 9, 2, 1])[0]
+            size = self.rng.choices([0, 200, 3000, 3000 if self.is_slow else LARGE], [18, 9, 2, 1])[0]
             self.net.publish(host, size=size, is_wanted=self.rng.random() < 0.8)
 
     def write(self, host):
@@ -119,6 +138,22 @@ class History:
         how = self.rng.choice(["crash", "crash", "stop"]), self.rng.random() < 0.7
         self.note(how)
         return how
+
+    def contend(self):
+        """Let hosts write one key, hear of it, and be off, in any order. Some then have evidence that others lack."""
+        net = self.net
+        for _ in range(STEPS):
+            host = self.rng.choice(net.hosts)
+            self.note("contend", host)
+            if net.nodes[host] is None:
+                self.wake(host)
+            elif self.rng.random() < 0.5:
+                self.note(net.publish(host, KEYS[0]))
+            elif self.rng.random() < 0.5:
+                net.end(host, *self.draw_end())
+            net.set_links(link for link in combinations(net.hosts, 2) if self.rng.random() < 0.3)
+            net.run(RESOLUTION + 0.5)
+            self.watch_values()
 
     def wake(self, host):
         self.net.start(host)
@@ -165,20 +200,24 @@ class History:
             progress = -missing, sum(map(len, parts))
             idle = 0 if most is None or progress > most else idle + 1
             most = max(progress, most or progress)
-            if not missing or idle == (SLOW_IDLE_CONTACTS if self.is_slow else IDLE_CONTACTS):
+            if not missing or idle == IDLE_CONTACTS:
                 break
-        self.check(self.missing_events)
+        if not self.is_jammed:
+            self.check(self.missing_events)
 
     def sleep(self):
-        """Let the last host be awake for half a second at a time, or on slow links for two."""
+        """Let the last host be awake for half a second at a time, and sometimes face a backlog that takes longer."""
         net = self.net
         how = self.draw_end()
         net.end(self.last, *how)
         self.publish(0)
+        if not self.is_slow and self.rng.random() < 0.2:
+            for _ in range(BACKLOG):
+                net.publish(0, size=LARGE)
         while True:
             net.run(self.rng.uniform(*ABSENCE))
             net.start(self.last)
-            net.run(2.0 if self.is_slow else 0.5)
+            net.run(SLOW_CONTACT if self.is_slow else 0.5)
             yield
             net.end(self.last, *how)
 
@@ -191,7 +230,7 @@ class History:
         while True:
             net.run(self.rng.uniform(*ABSENCE))
             net.set_links(self.row)
-            net.run(3.0 if self.is_slow else 1.5)
+            net.run(SLOW_CONTACT if self.is_slow else 1.5)
             yield
             net.set_links(apart)
 
@@ -249,6 +288,8 @@ class History:
             if value is None:
                 problems += [f"nobody has {write}" for write in writes if write.is_confirmed]
                 continue
+            if value in self.superseded:
+                problems.append(f"{net.publications[value]} has returned after {self.superseded[value]}")
             if writes[-1].id != value and all(self.can_tell(earlier, writes[-1]) for earlier in writes[:-1]):
                 problems += [f"{net.publications[value]} wins over {writes[-1]}"] * writes[-1].is_confirmed
             for host, reader in net.readers.items():

@@ -4,10 +4,12 @@ import math
 
 import pytest
 
+from roamcast.node.client.checkpoint import Checkpoint
 from roamcast.node.core.roaming import buffer
 from roamcast.node.core.roaming.uplink import Uplink
-from roamcast.node.layers.carry import write_order
+from roamcast.node.layers.carry import retained, write_order
 from roamcast.node.layers.carry.roaming import RoamingValues
+from roamcast.node.layers.durable import scheduler
 from roamcast.node.layers.durable.participant import DurableParticipant
 from roamcast.node.layers.durable.saved_parts import SavedParts
 from roamcast.node.wire.stamp import stamp_of
@@ -60,12 +62,34 @@ def no_saved_parts(patch):
     patch.setattr(SavedParts, "save", lambda self, publisher, after, data: None)
 
 
+def no_early_syncs_of_checkpoints(patch):
+    confirm = Checkpoint.confirm
+
+    def confirm_unsynced(self, publisher, cursor):
+        self._changes = 2  # the third change is not synced
+        confirm(self, publisher, cursor)
+
+    patch.setattr(Checkpoint, "confirm", confirm_unsynced)
+
+
+def no_raised_revisions(patch):
+    patch.setattr(retained, "raised_above", lambda winner, loser: winner)
+
+
+def no_patience_on_slow_routes(patch):
+    patch.setattr(scheduler, "OPEN_REQUESTS", 2)
+    patch.setattr(scheduler._Transfer, "timeout", lambda self: scheduler.RETRY_DELAYS[min(self.failures, 3)])
+
+
 @pytest.mark.expensive
 @pytest.mark.parametrize(
     ("undo", "rule"),
     [
         (no_greetings, "arrives"),
         (no_saved_parts, "arrives"),
+        (no_early_syncs_of_checkpoints, "arrives"),
+        (no_patience_on_slow_routes, "arrives"),
+        (no_raised_revisions, "later wins"),
         (no_age_after_a_reboot, "later wins"),
         (one_duplicate_filter_for_a_roaming_node, "later wins"),
         (no_dates, "later wins"),

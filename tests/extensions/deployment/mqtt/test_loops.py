@@ -1,10 +1,12 @@
 """Messages between brokers that have uplinks, in virtual time. test_sites.py uses real ones."""
 
 import random
+from collections import Counter
 
 import pytest
 import trio
 
+from roamcast.extensions.deployment.mqtt import loops
 from roamcast.extensions.deployment.mqtt.loops import (
     COPY_TIME,
     MAX_LAP,
@@ -19,6 +21,7 @@ from tests.node.support.host.mqtt_world import mesh
 from tests.support.trio_tests import trio_test
 
 TOGGLE = Message("farm/valve", b"toggle", retain=False)
+SETTLING_TIME = 45  # s, for the trials of two circles, one after the other
 
 
 def is_withheld(guard, message, now, has_uplinks=True):
@@ -165,3 +168,62 @@ async def test_two_sites_may_send_the_same_messages():
             await trio.sleep(0.015)
         await trio.sleep(5)
     assert [len(site.seen()) for site in sites] == [800, 800]
+
+
+async def broken_rules(seed):
+    """Let sites write bursts of equal and other messages, with uplinks that are absent, announced or hidden.
+
+    Each site must get every message, and the network must then fall silent. Between announced uplinks, the equal of a
+    site's own message cannot be told from its copy, so there a notice may stand for it.
+    """
+    rng = random.Random(seed)
+    uplinks = rng.choice(["absent", "announced", "hidden"])
+    async with mesh(rng.choice([2, 2, 3]), bridged=uplinks == "absent") as sites:
+        if uplinks != "absent":
+            share_a_server(sites, rng.uniform(0.02, 0.3), is_announced=uplinks == "announced")
+            await trio.sleep(5)
+        written = Counter()
+        own_texts = {site: set() for site in sites}
+        for _ in range(rng.randint(1, 3)):
+            writers = rng.sample(sites, rng.choice([1, 2]))
+            # Only topics under farm/ have a second path. Each copy of a message circles there, so few are written.
+            topic, repeats = rng.choice([("farm/valve", 1), ("shed/meter", rng.choice([2, 70]))])
+            text = f"{topic} {rng.randrange(2)}"
+            period = 10 ** rng.uniform(-2, -0.7)
+            for _ in range(repeats):
+                for site in writers:
+                    site.write(topic, text, retain=False)
+                    written[text] += 1
+                    own_texts[site].add(text)
+                await trio.sleep(period)
+        await trio.sleep(SETTLING_TIME)
+        seen = {site: Counter(site.seen()) for site in sites}
+        await trio.sleep(COPY_TIME)
+        broken = {"endless" for site in sites if Counter(site.seen()) != seen[site]}
+        for site in sites:
+            for text in written - seen[site]:
+                has_notice = ("loop", text.split()[0]) in site.notices()
+                if not (uplinks == "announced" and text in own_texts[site] and has_notice):
+                    broken.add("lost")
+        return broken
+
+
+@pytest.mark.seeds(1, extended=6, expensive=200)
+@trio_test(virtual_time=True)
+async def test_no_history_loses_a_message_or_lets_one_circle_for_ever(seed):
+    assert await broken_rules(seed) == set()
+
+
+@pytest.mark.expensive
+@pytest.mark.parametrize(
+    ("name", "replacement", "rule"),
+    [("_has_evidence", lambda state, has_uplinks: True, "lost"), ("MAX_LAP", 0.0, "endless")],
+    ids=["drops without evidence", "no trials"],
+)
+@trio_test(virtual_time=True)
+async def test_the_histories_find_the_fault_without_a_mechanism(name, replacement, rule, monkeypatch):
+    monkeypatch.setattr(loops, name, replacement)
+    for seed in range(100):
+        if rule in await broken_rules(seed):
+            return
+    pytest.fail(f"no history is {rule}")
