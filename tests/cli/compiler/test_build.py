@@ -18,6 +18,8 @@ from roamcast.cli.compiler.build import missing_tools
 from tests.cli.compiler.commands import PLAIN, environment, is_compiled, python, roamcast
 from tests.support.checkout import copy_checkout
 
+pytestmark = pytest.mark.timeout(3600)  # the first test pays for the build
+
 FOLDERS = ("tests", "benchmarks", "docs")  # which the tests need, besides the product
 # CI runs these on the build. They start real processes, and replace no compiled method or constant.
 DAEMON_TESTS = (

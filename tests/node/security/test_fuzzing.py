@@ -10,6 +10,8 @@ from tests.node.security import fuzzer
 from tests.node.security.network import ATTACKER_ADDRESS, SECRET
 
 NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if value != fuzzer.DEFAULTS[name]]
+RIVALS = "aodv", "olsr", "dsdv", "dsr", "gpsr", "odmrp"  # which most settings do not affect
+GROUP_SIZE = 6  # settings that one run combines
 
 
 @pytest.mark.parametrize("seed", [1, 5])
@@ -74,18 +76,47 @@ def test_round_with_devices_and_forged_changes_of_mode(seed, monkeypatch):
     assert not fuzzer.run_round(seed, "no key", 4000, 10.0).violations
 
 
+def is_valid(settings):
+    return not any(NodeConfig(**fuzzer.TIMERS | settings).conflicts())
+
+
 def valid_pairs():
-    """Yield all valid pairs of settings. The pair in the default tier once crashed."""
-    for pair in map(dict, combinations(NON_DEFAULT, 2)):
-        if pair.get("strategy") in ("aodv", "olsr", "dsdv", "dsr", "gpsr", "odmrp"):  # too many pairs for CI
+    pairs = [dict(pair) for pair in combinations(NON_DEFAULT, 2) if pair[0][0] != pair[1][0]]
+    return [pair for pair in pairs if pair.get("strategy") not in RIVALS and is_valid(pair)]
+
+
+def covering_array(pairs):
+    """Return few valid groups of settings that together hold all pairs, as AETG finds them (Cohen et al., 1997)."""
+    uncovered = {frozenset(pair.items()) for pair in pairs}
+    groups = []
+    for pair in pairs:
+        if frozenset(pair.items()) not in uncovered:
             continue
-        if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).conflicts()):
-            regression = pair == {"forwarding": "simple", "optimize": "associativity"}
-            yield pytest.param(pair, id=str(pair), marks=() if regression else pytest.mark.extended)
+        group = dict(pair)
+        while len(group) < GROUP_SIZE:
+            gains = {one: sum(frozenset((one, other)) in uncovered for other in group.items()) for one in NON_DEFAULT}
+            useful = sorted((one for one in gains if gains[one] and one[0] not in group), key=gains.get, reverse=True)
+            best = next((one for one in useful if is_valid(group | dict([one]))), None)
+            if best is None:
+                break
+            group.update([best])
+        uncovered -= set(map(frozenset, combinations(group.items(), 2)))
+        groups.append(group)
+    return groups
 
 
-@pytest.mark.parametrize("pair", list(valid_pairs()))
-def test_pair_of_settings_delivers_without_an_attacker(pair):
-    network = fuzzer.ring(1, pair | {"secret": SECRET}, roam_until=0.0)
+def combined_settings():
+    """Yield a pair that once crashed, groups that hold every pair, and each pair alone, which no third can mask."""
+    yield {"forwarding": "simple", "optimize": "associativity"}
+    pairs = valid_pairs()
+    for group in covering_array(pairs):
+        yield pytest.param(group, marks=pytest.mark.extended)
+    for pair in pairs:
+        yield pytest.param(pair, marks=pytest.mark.expensive)
+
+
+@pytest.mark.parametrize("settings", list(combined_settings()), ids=str)
+def test_combined_settings_deliver_without_an_attacker(settings):
+    network = fuzzer.ring(1, settings | {"secret": SECRET}, roam_until=0.0)
     network.run_workload(12.0)
     assert not network.delivery_errors()
