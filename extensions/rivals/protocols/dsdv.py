@@ -74,7 +74,7 @@ class Dsdv(UnicastStrategy):
         self.interval: float = self.parameters.dsdv_update_interval
         self.sequence = 0
         self.routes: BoundedDict[int, Route] = BoundedDict(MAX_ENTRIES)
-        self.silences: BoundedDict[int, Timer] = BoundedDict(MAX_ENTRIES)  # by neighbor
+        self.heard_at: BoundedDict[int, float] = BoundedDict(MAX_ENTRIES)  # by neighbor, each of which has a timer
         self.buffers: BoundedDict[int, deque[DataPacket]] = BoundedDict(MAX_ENTRIES)  # by destination
         self.updated_at = -math.inf
         self.update_at = math.inf  # of the next incremental update
@@ -131,17 +131,21 @@ class Dsdv(UnicastStrategy):
 
     # ---- learning
     def on_message(self, sender: int, message: Update) -> None:
-        if silence := self.silences.get(sender):
-            silence.cancel()
-        self.silences.put(sender, self.call_later(MISSED_DUMPS * self.interval, partial(self.lose_neighbor, sender)))
+        now = self.now()
+        if sender not in self.heard_at:
+            self.watch_neighbor(sender, now)
+        self.heard_at.put(sender, now)
         routes = self.routes
         for destination, sequence, hop_count in zip(*message):
             route = routes.get(destination)
             if route is None:
                 self.learn_destination(destination, sender, sequence, hop_count)
-            elif sequence > route.sequence or (sequence == route.sequence and hop_count + 1 < route.hop_count):
+            elif sequence == route.sequence:  # by far the most frequent case
+                if hop_count + 1 < route.hop_count:
+                    self.replace_route(destination, route, sender, sequence, hop_count)
+            elif sequence > route.sequence:
                 self.replace_route(destination, route, sender, sequence, hop_count)
-            elif sequence < route.sequence and (hop_count == 0 or route.hop_count < INFINITY <= hop_count):
+            elif hop_count == 0 or route.hop_count < INFINITY <= hop_count:
                 self.advertise_again(route)  # for a destination that has rebooted, or a neighbor without a route
 
     def learn_destination(self, destination: int, sender: int, sequence: int, hop_count: int) -> None:
@@ -180,6 +184,19 @@ class Dsdv(UnicastStrategy):
         self.schedule_update(self.now())
 
     # ---- broken links
+    def watch_neighbor(self, neighbor: int, heard_at: float) -> None:
+        """Lose a neighbor once it has been silent for too long. Its updates need not restart a timer."""
+
+        def check() -> None:
+            latest = self.heard_at.get(neighbor, heard_at)
+            if latest > heard_at:
+                self.watch_neighbor(neighbor, latest)
+            else:
+                self.heard_at.pop(neighbor, None)
+                self.lose_neighbor(neighbor)
+
+        self.call_later(max(heard_at + MISSED_DUMPS * self.interval - self.now(), 0), check)
+
     def lose_neighbor(self, neighbor: int) -> None:
         broken = [route for route in self.routes.values() if route.next_hop == neighbor and route.hop_count < INFINITY]
         if broken:

@@ -20,7 +20,6 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain
 from typing import NamedTuple
 
 from roamcast.node.strategies.strategy import BoundedDict, DataPacket, SendFailure, UnicastStrategy, select_relays
@@ -45,6 +44,8 @@ class Hello(NamedTuple):
 
 
 class TopologyControl(NamedTuple):
+    """A TC, which its first three fields identify."""
+
     originator: int
     epoch: int
     sequence: int
@@ -59,7 +60,7 @@ class Packet(NamedTuple):
     topology: tuple[TopologyControl, ...]
 
 
-@dataclass
+@dataclass(slots=True)
 class Link:
     """What a neighbor's HELLO messages have told (4.2 and 4.3). Each state lasts until its time."""
 
@@ -68,6 +69,9 @@ class Link:
     selector_until: float = -math.inf
     listed_until: float = -math.inf  # in this node's HELLO messages, at last as lost
     neighbors: frozenset[int] = frozenset()  # the neighbor's symmetric ones
+
+    def is_selector(self, now: float) -> bool:
+        return now < self.selector_until and now < self.symmetric_until
 
 
 class Advertisement(NamedTuple):
@@ -99,10 +103,12 @@ class Olsr(UnicastStrategy):
         self.call_later(self.jitter(), lambda: self.repeat(self.send_topology, tc_interval))
 
     def on_message(self, sender: int, message: Packet) -> None:
+        now = self.now()
         if message.hello is not None:
-            self.process_hello(sender, message.hello)
+            self.process_hello(sender, message.hello, now)
         for control in message.topology:
-            self.process_topology(sender, control)
+            if self.duplicates.get(control[:3], now) <= now:
+                self.process_topology(sender, control, now)
 
     # ---- jitter and piggybacking (3.5)
     def jitter(self) -> float:
@@ -133,9 +139,6 @@ class Olsr(UnicastStrategy):
         now = self.now()
         return {neighbor: link for neighbor, link in self.link_set.items() if now < link.symmetric_until}
 
-    def is_selector(self, link: Link) -> bool:
-        return self.now() < min(link.selector_until, link.symmetric_until)
-
     def send_hello(self) -> None:
         now = self.now()
         self.forget_old_links(now)
@@ -154,8 +157,7 @@ class Olsr(UnicastStrategy):
             if link.listed_until <= now:
                 del self.link_set[neighbor]
 
-    def process_hello(self, sender: int, hello: Hello) -> None:
-        now = self.now()
+    def process_hello(self, sender: int, hello: Hello, now: float) -> None:
         valid_until = now + self.neighbor_hold_time
         link = self.link_set.get(sender) or Link()
         if link.symmetric_until <= now:  # 8.5: a selection ends with its link
@@ -178,7 +180,7 @@ class Olsr(UnicastStrategy):
         if link is None or failure is not SendFailure.NO_ACK:
             return
         self.count("link_breaks")
-        was_selector = self.is_selector(link)
+        was_selector = link.is_selector(self.now())
         link.heard_until = link.symmetric_until = self.now()
         if was_selector:
             self.send_topology()
@@ -186,45 +188,44 @@ class Olsr(UnicastStrategy):
     # ---- topology control (9), and its flooding (3.4)
     def send_topology(self) -> None:
         """Advertise the selectors. Without any, send empty lists until the earlier ones have expired."""
-        selectors = tuple(neighbor for neighbor, link in self.link_set.items() if self.is_selector(link))
+        now = self.now()
+        selectors = tuple(neighbor for neighbor, link in self.link_set.items() if link.is_selector(now))
         if selectors:
-            self.advertised_until = self.now() + self.topology_hold_time
-        if self.now() < self.advertised_until:
+            self.advertised_until = now + self.topology_hold_time
+        if now < self.advertised_until:
             self.sequence += 1
             self.broadcast_soon(TopologyControl(self.node, self.epoch, self.sequence, MAX_TTL, selectors))
 
-    def process_topology(self, sender: int, message: TopologyControl) -> None:
-        now = self.now()
-        key = message.originator, message.epoch, message.sequence
-        if now < self.duplicates.get(key, -math.inf) or message.originator == self.node:
-            return
+    def process_topology(self, sender: int, message: TopologyControl, now: float) -> None:
+        """Take a TC that is no duplicate."""
         link = self.link_set.get(sender)
-        if link is None or link.symmetric_until <= now:
+        if link is None or link.symmetric_until <= now or message.originator == self.node:
             return
-        self.duplicates.put(key, now + DUP_HOLD_TIME)
-        known = self.advertised(message.originator)
+        self.duplicates.put(message[:3], now + DUP_HOLD_TIME)
+        known = self.advertised(message.originator, now)
         is_overtaken = known is not None and known.epoch == message.epoch and known.sequence > message.sequence
         if not is_overtaken:
             self.topology.put(message.originator, Advertisement(message, now + self.topology_hold_time))
-        if self.is_selector(link) and 1 < message.ttl <= MAX_TTL:
+        if link.is_selector(now) and 1 < message.ttl <= MAX_TTL:
             self.broadcast_soon(message._replace(ttl=message.ttl - 1))
 
-    def advertised(self, node: int) -> TopologyControl | None:
+    def advertised(self, node: int, now: float) -> TopologyControl | None:
         """Return a node's latest TC, unless it has expired."""
         entry = self.topology.get(node)
-        return entry.tc if entry and self.now() < entry.expires_at else None
+        return entry.tc if entry and now < entry.expires_at else None
 
     # ---- routes (10)
-    def preference(self, link: Link) -> tuple[bool, float]:
+    def preference(self, link: Link, now: float) -> tuple[bool, float]:
         """Rank the first links of equally short paths. The RFC prefers selectors, and leaves the rest open."""
-        return self.is_selector(link), link.heard_until  # a link that was heard lately is more likely to exist
+        return link.is_selector(now), link.heard_until  # a link that was heard lately is more likely to exist
 
     def next_hop(self, destination: int) -> int | None:
         """Search breadth first, in place of a routing table."""
         links = self.symmetric_links()
         if destination in links:
             return destination
-        neighbors = sorted(links, key=lambda neighbor: self.preference(links[neighbor]), reverse=True)
+        now = self.now()
+        neighbors = sorted(links, key=lambda neighbor: self.preference(links[neighbor], now), reverse=True)
         reached = {self.node, *neighbors}
         frontier = [(neighbor, links[neighbor].neighbors) for neighbor in neighbors]  # first hops, and where they lead
         while frontier:
@@ -235,13 +236,12 @@ class Olsr(UnicastStrategy):
             for first_hop, targets in frontier:
                 if new := targets - reached:
                     reached |= new
-                    onward.append((first_hop, self.selectors_of(new)))
+                    onward.append((first_hop, self.selectors_of(new, now)))
             frontier = onward
         return None
 
-    def selectors_of(self, nodes: frozenset[int]) -> frozenset[int]:
-        messages = filter(None, map(self.advertised, nodes))
-        return frozenset(chain.from_iterable(message.selectors for message in messages))
+    def selectors_of(self, nodes: frozenset[int], now: float) -> frozenset[int]:
+        return frozenset().union(*[message.selectors for node in nodes if (message := self.advertised(node, now))])
 
     def on_packet(self, packet: DataPacket, sender: int | None, header: None) -> None:
         neighbor = self.next_hop(packet.destination)
