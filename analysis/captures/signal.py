@@ -7,7 +7,7 @@ So each split takes two steps, both in batches:
 1. `stage_split` reads the frames into the staging folder, and returns the transmitters that it has identified.
 2. `write_split` names the remaining senders by the `known_senders` of the earlier splits, and writes a file of rows.
 
-`summarize` combines the results. pipeline/plan.py calls these steps.
+`summarize` combines the results. pipeline/stage_plan.py calls these steps.
 """
 
 import math

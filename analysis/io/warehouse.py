@@ -6,7 +6,7 @@
     ROOT/TABLE/merged-NAME-N.parquet              the rows of many runs, in place of their folders (compaction.py)
     ROOT/TABLE/all.parquet                        the same for the tables in schema.RUN_TABLES
     ROOT/_studies/NAME.json                       the runs of a study (membership.py)
-    ROOT/_overview.json                           what a query needs to know about many runs (overview.py)
+    ROOT/_overview.json                           what a query needs to know about many runs (warehouse_overview.py)
     ROOT/_format                                  the version of this layout and of the tables
     ROOT/_unused/                                 the runs that a study no longer has (collection.py)
     ROOT/_staging-ID/                             the files of an analysis that has not finished (replacement.py)

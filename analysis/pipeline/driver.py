@@ -15,7 +15,7 @@ from roamcast.analysis.io.schema import RUN_TABLES, arrow_schema
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.metrics.result import RunResult
 from roamcast.analysis.network.timeline import mark_times
-from roamcast.analysis.pipeline import plan
+from roamcast.analysis.pipeline import stage_plan
 from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.analysis.report.text import Summary
 from roamcast.migrations import tables as migrations
@@ -41,7 +41,7 @@ def analyse_run(
         tables = tables or warehouse.run_tables(run)
         inputs = warehouse.input_fingerprint(run)
         with replacement.drafting(tables) as draft:
-            result = plan.execute(InProcess(), run, draft, lambda result: result)
+            result = stage_plan.execute(InProcess(), run, draft, lambda result: result)
             names = {"study": study, "setting": setting}
             outputs = complete_draft(result, inputs, **names, keep_records=keep_records, report=report)
             replacement.commit(run, tables, outputs, superseded)

@@ -1,6 +1,6 @@
 """The stages of one run's analysis, after its records have been parsed (io/ingest.py).
 
-The stages connect the kernels to the warehouse. plan.py has their order, and divides them among tasks.
+The stages connect the kernels to the warehouse. stage_plan.py has their order, and divides them among tasks.
 """
 
 import math

@@ -15,9 +15,9 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.io import catalog, runs_table
 from roamcast.analysis.io.comments import RUN_ID_COMMENT, format_comment, metric_comment, table_comments
 from roamcast.analysis.io.filesystem import AnyPath
-from roamcast.analysis.io.overview import StoredRuns
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import common_schema, is_record_kind
+from roamcast.analysis.io.warehouse_overview import StoredRuns
 from roamcast.analysis.spark.parquet import from_arrow, read_folder, read_parquet
 from roamcast.analysis.spark.session import is_connect
 from roamcast.analysis.sql import CAPTURE_VIEWS, NAMES, VIEWS

@@ -46,7 +46,7 @@ from roamcast.analysis.io import compaction
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import BATCH_ROWS, COMMITS, RunTables, Warehouse
-from roamcast.analysis.pipeline import driver, plan
+from roamcast.analysis.pipeline import driver, stage_plan
 from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.analysis.spark.distributed import StagingStore, analyse_large_run
 from roamcast.analysis.spark.session import get_session
@@ -114,7 +114,7 @@ def _time_tasks(run: Path) -> None:
     collect_rarely()
     with tempfile.TemporaryDirectory() as folder:
         timed = TimedTasks(Path(folder, "staging"))
-        plan.execute(timed, read(run), RunTables(Path(folder), "run"), partial(driver.complete_draft, inputs=""))
+        stage_plan.execute(timed, read(run), RunTables(Path(folder), "run"), partial(driver.complete_draft, inputs=""))
     total = serial = 0.0
     for step in dict.fromkeys([*timed.divided, *timed.single]):
         seconds = sum(timed.divided[step]) + sum(timed.single[step])

@@ -9,7 +9,7 @@ from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import TABLES
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.pipeline.driver import analyse_run
-from roamcast.analysis.pipeline.plan import Sizes
+from roamcast.analysis.pipeline.stage_plan import Sizes
 from roamcast.analysis.spark.distributed import analyse_large_run
 from tests.analysis.support import captures as build
 from tests.analysis.support import reference
@@ -70,7 +70,7 @@ import sys
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.warehouse import Warehouse
 from roamcast.analysis.pipeline import stages
-from roamcast.analysis.pipeline.plan import Sizes
+from roamcast.analysis.pipeline.stage_plan import Sizes
 from roamcast.analysis.spark.distributed import analyse_large_run
 from roamcast.analysis.spark.session import get_session
 from tests.analysis.support.crashes import crashing

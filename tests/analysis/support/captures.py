@@ -12,7 +12,7 @@ from roamcast.analysis.captures.pcap import SPLIT_BYTES, read_packets, split_fil
 from roamcast.analysis.captures.signal import SignalResult
 from roamcast.analysis.io import run as runs
 from roamcast.analysis.io.warehouse import run_tables
-from roamcast.analysis.pipeline.plan import write_signals
+from roamcast.analysis.pipeline.stage_plan import write_signals
 from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.emulation.capture.radiotap import sent_header
 from roamcast.node import schema

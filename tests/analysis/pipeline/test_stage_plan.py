@@ -8,7 +8,7 @@ from roamcast import Scenario, record
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.schema import RUN_TABLES, TABLES
 from roamcast.analysis.io.warehouse import RunTables
-from roamcast.analysis.pipeline import plan
+from roamcast.analysis.pipeline import stage_plan
 from roamcast.analysis.pipeline.tasks import InProcess
 from roamcast.analysis.spark.distributed import StagingStore
 from tests.analysis.support import reference
@@ -20,7 +20,7 @@ def analyse(path, folder, sizes=None, parallelism=1):
     if sizes:  # each value is copied, as between processes
         tasks.store, tasks.parallelism = StagingStore(folder / "staging"), parallelism
     tables = RunTables(folder, "run")
-    result = plan.execute(tasks, read(path), tables, lambda result: result, sizes or plan.Sizes())
+    result = stage_plan.execute(tasks, read(path), tables, lambda result: result, sizes or stage_plan.Sizes())
     rows = {name: sorted(map(str, tables.read(name).to_pylist())) for name in TABLES.keys() - set(RUN_TABLES)}
     return result, rows
 
@@ -51,7 +51,7 @@ def test_a_crowd_with_churn_has_the_same_results_in_any_division(tmp_path, seed)
         node=node,
     )
     path = record(scenario, tmp_path / "run")
-    sizes = plan.Sizes(rng.randrange(40_000, 200_000), rng.randrange(300, 1000), rng.randrange(100, 300))
+    sizes = stage_plan.Sizes(rng.randrange(40_000, 200_000), rng.randrange(300, 1000), rng.randrange(100, 300))
     result = assert_same(path, tmp_path, sizes, parallelism=rng.randrange(2, 5))
     assert result.waits["disruption"].nunique() > 3
 
@@ -59,7 +59,7 @@ def test_a_crowd_with_churn_has_the_same_results_in_any_division(tmp_path, seed)
 @pytest.mark.expensive
 @pytest.mark.parametrize("name", reference.NAMES)
 def test_the_reference_runs_have_the_same_results_when_divided(tmp_path, name):
-    assert_same(reference.extract(name, tmp_path), tmp_path, plan.Sizes(400_000, 600, 200), parallelism=3)
+    assert_same(reference.extract(name, tmp_path), tmp_path, stage_plan.Sizes(400_000, 600, 200), parallelism=3)
 
 
 def test_a_flows_only_delivery_is_held_up_against_the_quickest_of_other_buckets(tmp_path):
@@ -70,6 +70,6 @@ def test_a_flows_only_delivery_is_held_up_against_the_quickest_of_other_buckets(
         log.contact(0, source, 0.0)
         log.publish(source, 10.0, f"{source}.1.1", {})
         log.deliver(0, 10.0 + latency, f"{source}.1.1", 1, 10.0)
-    result = assert_same(log.write(tmp_path / "run"), tmp_path, plan.Sizes(300, 3, 1), parallelism=2)
+    result = assert_same(log.write(tmp_path / "run"), tmp_path, stage_plan.Sizes(300, 3, 1), parallelism=2)
     held_up = result.tables.read("outcomes").sort_by("source")["held_up"].to_pylist()
     assert (held_up[0], *held_up[2:]) == (None, 1.5, 2.5)

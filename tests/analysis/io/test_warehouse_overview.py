@@ -10,7 +10,7 @@ from pyarrow import fs
 import roamcast
 from roamcast.analysis import AnalysisError, analyse, load
 from roamcast.analysis.api import write_overview
-from roamcast.analysis.io import analyser, compaction, filesystem, overview
+from roamcast.analysis.io import analyser, compaction, filesystem, warehouse_overview
 from roamcast.analysis.io.warehouse import OVERVIEW_FILE, RunTables, Warehouse
 from roamcast.analysis.spark import launch, parquet, session
 from roamcast.experiments.studies import engine
@@ -22,7 +22,7 @@ WARNING = {"code": "recording-problem", "key": "", "message": "a torn line"}
 
 @pytest.fixture(autouse=True)
 def few_are_many(monkeypatch):
-    monkeypatch.setattr(overview, "MIN_RUNS", 3)
+    monkeypatch.setattr(warehouse_overview, "MIN_RUNS", 3)
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def add(warehouse, *names, code=None):
 
 
 def from_markers(path):
-    with patch.object(overview, "open_runs", lambda path: None):
+    with patch.object(warehouse_overview, "open_runs", lambda path: None):
         return load(path)
 
 
@@ -73,14 +73,14 @@ def test_results_never_change_unnoticed_after_they_were_loaded(tmp_path):
 def test_a_warehouse_has_no_overview_during_an_update_with_few_runs_or_with_results_of_different_code(tmp_path):
     warehouse = Warehouse(tmp_path)
     add(warehouse, *"ab")
-    assert overview.open_runs(tmp_path) is None
+    assert warehouse_overview.open_runs(tmp_path) is None
     add(warehouse, "c")
-    assert overview.open_runs(tmp_path)
+    assert warehouse_overview.open_runs(tmp_path)
     warehouse.begin_update()  # as a killed command leaves it
     write_overview(warehouse)
-    assert overview.open_runs(tmp_path) is None
+    assert warehouse_overview.open_runs(tmp_path) is None
     add(warehouse, "d", code="@other@0.1")
-    assert overview.open_runs(tmp_path) is None
+    assert warehouse_overview.open_runs(tmp_path) is None
 
 
 @pytest.fixture
