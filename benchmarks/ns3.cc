@@ -24,6 +24,7 @@
 #include <ns3/wifi-mpdu.h>
 #include <ns3/yans-wifi-helper.h>
 
+#include <cstdlib>
 #include <fstream>
 #include <iostream>
 #include <map>
@@ -197,5 +198,6 @@ int main(int argc, char** argv) {
     Simulator::Stop(Seconds(windowEnd + deadline));
     Simulator::Run();
     PrintResult();
-    Simulator::Destroy();
+    std::cout.flush();
+    std::_Exit(0);  // without a teardown, in which the DSR of ns-3.37 aborts
 }
