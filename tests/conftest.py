@@ -68,8 +68,12 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
-    """Put the default tier's few tests on Spark first, so that only one process starts a JVM for them."""
+    """Put the longest tests first, so that none runs alone at the end.
+
+    The default tier's few tests on Spark precede even those, so that only one process starts a JVM for them.
+    """
     yield
+    items.sort(key=lambda item: item.get_closest_marker("timeout") is not None, reverse=True)
     items.sort(key=_is_default_spark_test, reverse=True)
 
 

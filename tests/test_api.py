@@ -39,6 +39,7 @@ def test_paths_are_relative_to_their_file_or_the_current_folder(tmp_path, monkey
     assert roamcast.Scenario("park-12", mobility={"trace": "two.movements"}, hosts={"count": 2}).hosts.count == 2
 
 
+@pytest.mark.extended
 def test_a_family_of_files_waits_for_the_grid(calm, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for group in (1, 2):

@@ -101,6 +101,7 @@ def test_importing_the_schema_loads_no_other_module_of_the_node():
     assert not list(imports(parsed(ROOT / "node" / "__init__.py")))
 
 
+@pytest.mark.extended
 def test_the_node_needs_only_cbor2_trio_and_anyio():
     wrong = []
     for path in node_modules():

@@ -30,6 +30,7 @@ def tables(tmp_path_factory):
     return analyse_run(runner.run(scenario, tmp_path_factory.mktemp("times") / "run")).tables
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(
     ("table", "columns"),
     [
@@ -55,6 +56,7 @@ def study(tmp_path_factory):
     return roamcast.load(small_study.copy(tmp_path_factory) / "studies/small")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("table", "host", "end"), [("repairs", "node", "joined"), ("handoffs", "device", "attached")])
 def test_each_of_a_hosts_rows_begins_after_its_previous_one_has_ended(study, table, host, end):
     rows = study.to_pandas(table).sort_values(end)

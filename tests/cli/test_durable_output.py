@@ -66,6 +66,7 @@ def test_each_start_continues_where_the_reader_of_the_pipe_has_ended(sub, reader
     assert numbers(output) == list(range(BACKLOG))
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("ending", ["close", "terminate", "deadline"])
 def test_each_start_continues_where_the_reader_of_a_unix_socket_has_ended(sub, ending):
     output = b""

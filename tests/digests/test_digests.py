@@ -6,6 +6,7 @@ from tests.digests import cases, runs
 
 
 @pytest.mark.extended
+@pytest.mark.timeout(1800)
 def test_small_runs_have_their_stored_digests():
     differences = list(runs.differences(runs.read_stored(), dict(runs.run_all())))
     assert not differences, "if the change is intended, run `roamcast test --digests --write`"

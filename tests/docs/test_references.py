@@ -21,6 +21,7 @@ def texts() -> list[tuple[str, str]]:
     ]
 
 
+@pytest.mark.extended
 def test_every_cited_paper_is_listed():
     listed = set(
         re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/papers.md").read_text(encoding="utf-8"), re.MULTILINE)
@@ -30,6 +31,7 @@ def test_every_cited_paper_is_listed():
     assert [(paper, name) for paper, name in sorted(named) if paper not in listed] == []
 
 
+@pytest.mark.extended
 def test_every_referenced_page_exists():
     named = re.compile(r"\bdocs/[\w-]+(?:/[\w-]+)*(?:\.\w+)?\b")
     wrong = [f"{name}: {page}" for name, text in texts() for page in named.findall(text) if not (ROOT / page).exists()]

@@ -79,6 +79,7 @@ def test_every_extension_is_covered():
     assert installed.names() == EXTENSIONS
 
 
+@pytest.mark.expensive_after(1)
 def test_simulated_runs_keep_their_digests(copy, whole):
     assert all("delivered" in line for line in whole)
     assert digests(copy) == whole

@@ -15,6 +15,7 @@ from tests.support.stored import archives, name_of, unpack
 __all__ = ["node", "nodes"]  # fixtures
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("archive", archives("checkpoint"), ids=name_of)
 def test_the_subscriptions_continue_and_bring_what_was_published_meanwhile(archive, node, tmp_path):
     path = unpack(archive, tmp_path) / "checkpoint"

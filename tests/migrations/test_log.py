@@ -32,6 +32,7 @@ def unpack_after_a_reboot(archive, folder):
     query(folder / "checkpoint", "UPDATE client SET boot = 'earlier'")
 
 
+@pytest.mark.extended
 @each_format
 def test_a_subscriber_gets_every_event_that_it_missed_before_the_upgrade(archive, node, tmp_path):
     unpack_after_a_reboot(archive, tmp_path)
@@ -62,6 +63,7 @@ def test_other_nodes_still_accept_the_signature_of_a_stored_retained_value(archi
     assert not receiver.signatures.admits(event._replace(payload=b"off"), 1)
 
 
+@pytest.mark.extended
 @each_format
 def test_the_log_on_a_copied_card_is_set_aside(archive, nodes, tmp_path):
     unpack_after_a_reboot(archive, tmp_path)
@@ -80,6 +82,7 @@ def test_the_rows_for_other_publishers_which_a_single_node_lacks_are_unchanged()
     assert world.disks[0].tables["delivered"] == [Row(0x1_C000_000A, 4.0, bytes.fromhex("3fe0000000000000"))]
 
 
+@pytest.mark.extended
 def test_a_later_format_is_refused_and_left_untouched(nodes, tmp_path):
     unpack(archives("log")[-1], tmp_path)
     header = Row(1, 0.0, struct.pack("!HI", FORMAT.version + 1, 1) + b"more")

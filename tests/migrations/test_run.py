@@ -222,6 +222,7 @@ def test_captures_decode_by_the_schema_that_their_run_carries(current):
     assert "found version 200 of" in done.stderr
 
 
+@pytest.mark.extended
 def test_a_collision_without_a_logged_interferer_stays_a_collision(tmp_path):
     """The first releases wrote such logs in the world netns."""
     path = stored.unpack(stored.STORED / "run" / "0-b0c97a53.tar.xz", tmp_path) / "sample"

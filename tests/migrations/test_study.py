@@ -65,6 +65,7 @@ def fresh(tmp_path_factory):
     return folder / "study"
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("archive", ARCHIVES, ids=name_of)
 def test_every_stored_number_is_unchanged(archive, stored):
     table = pd.read_csv(stored / "study/runs.csv")
@@ -118,8 +119,8 @@ def test_a_study_without_records_says_so(archive, stored):
         roamcast.load(stored / "study/tables").to_pandas("published")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("archive", EARLIER, ids=name_of)
-@pytest.mark.extended_after(1)
 def test_explain_repeats_a_run_and_warns_of_the_new_code(archive, stored, tmp_path):
     done = here("explain", stored / "study", "disruptions", "--where", "range=100", "--seed", "1", cwd=tmp_path)
     assert "disruption-1" in done.stdout
@@ -134,8 +135,8 @@ def test_explain_finds_the_disruptions_in_kept_records(archive, stored, tmp_path
     assert "Simulating" not in done.stderr
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("archive", EARLIER, ids=name_of)
-@pytest.mark.extended_after(1)
 def test_the_commands_compare_plot_and_serve_it(archive, stored, tmp_path):
     compared = here("compare", stored / "study", "--metric", "all", "--out", "all.html", cwd=tmp_path)
     assert compared.returncode == 0, compared.stderr
@@ -155,8 +156,9 @@ def test_the_commands_compare_plot_and_serve_it(archive, stored, tmp_path):
     assert all("delivery ratio" in page.lower() for page in pages)
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
-@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.parametrize("archive", EARLIER[::-1], ids=name_of)
 def test_queries_find_the_stored_ratios_beside_new_runs(archive, stored, fresh, spark):
     results = roamcast.load([stored / "study", fresh])
     ratios = {run.run_id: run.metrics["ratio"] for run in results.runs}
@@ -194,6 +196,7 @@ def test_a_query_for_a_removed_table_names_its_successor(name, successor, fresh,
     assert message in done.stderr
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)
 def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive, stored, fresh, tmp_path):
     refusal = f"has version {version_of(archive)} of the format .* writes version {TABLES.version}"
@@ -274,6 +277,7 @@ def test_a_later_format_is_refused_and_left_untouched(fresh, tmp_path, part):
     assert content(study) == before
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("archive", ARCHIVES, ids=name_of)
 def test_a_table_of_runs_tells_its_version_without_its_study(archive, tmp_path):
     (tmp_path / "alone").mkdir()
@@ -293,6 +297,7 @@ def test_reading_a_kept_run_loses_neither_its_report_nor_the_tables_of_its_study
     assert content(study / "tables") == tables
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("archive", EARLIER, ids=name_of)
 def test_the_later_metrics_are_null_columns_of_runs(archive, stored):
     runs = roamcast.load(stored / "study").to_pandas("runs", ["ratio", "interruption_worst_min"])

@@ -37,7 +37,8 @@ def _movement(*tracks, duration=100.0, presence=None) -> mobility.Movement:
     return mobility.Movement([str(k) for k in range(len(parts))], parts, duration)
 
 
-@pytest.mark.extended_after(4)
+@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(7)
 @pytest.mark.parametrize("radius", [100, 250])
 @pytest.mark.parametrize("name", NAMES)
 def test_agree_with_bonnmotion_linkdump(name, radius):
@@ -55,6 +56,7 @@ def test_agree_with_bonnmotion_linkdump(name, radius):
     assert (np.diff(contacts.up) >= 0).all()
 
 
+@pytest.mark.expensive_after(9)
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize("name", NAMES)
 def test_agree_with_bonnmotion_statistics(name):
@@ -170,6 +172,8 @@ def movements(draw):
     return mobility.Movement([str(k) for k in range(len(parts))], parts, draw(st.integers(1, 30)))
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @settings(max_examples=examples(120), deadline=None)
 @given(movements(), st.sampled_from([1.0, 3.0, 5.0, 7.5]))
 def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, radius):
@@ -241,7 +245,8 @@ def _sparse_movement(seed: int) -> Movement:
     return Movement(movement.names, parts, 120)
 
 
-@pytest.mark.extended_after(4)
+@pytest.mark.extended
+@pytest.mark.expensive_after(14)
 @pytest.mark.parametrize(
     ("radius", "seed"),
     [
@@ -274,6 +279,7 @@ def test_stationary_hosts_exactly_one_range_apart_are_in_contact(first, apart):
     assert len(chain.contacts(apart * (1 - 1e-7))) == 0
 
 
+@pytest.mark.extended_after(9)
 @pytest.mark.parametrize("east", [0, 5_500_000])
 @pytest.mark.parametrize("speed", [1.2, 10, 13.89])
 @pytest.mark.parametrize("step", [0.1, 1])

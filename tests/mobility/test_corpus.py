@@ -71,6 +71,7 @@ def assert_positions(movement: Movement, facts: dict) -> None:
             assert position == pytest.approx([fact[axis] for axis in "xyz" if axis in fact], abs=1e-6)
 
 
+@pytest.mark.extended_after(9)
 @pytest.mark.parametrize("name", TRACES)
 def test_hosts_positions_and_links(expected, name):
     facts = expected[name]

@@ -45,6 +45,7 @@ def warns_of_tail(scenario):
     return any(warning.code == "trace-tail" for warning in runner.warnings(scenario))
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize(
     ("hosts", "duration", "speed", "pause", "header"),

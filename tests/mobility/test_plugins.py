@@ -214,6 +214,7 @@ def key_of(folder: Path) -> str:
     return study.plugin_digest(study._tables(topologies.load(folder / "circle.toml")))
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("installed", [False, True])
 @pytest.mark.parametrize(
     ("file", "more"),

@@ -22,6 +22,7 @@ def measure(path, overrides=()):
     return measure_scenario(topologies.load(SCENARIOS / path, dict(overrides)))
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("duration", [150, 600])
 def test_cars_that_have_left_the_trace_are_no_subscribers(duration):
@@ -67,6 +68,7 @@ def test_a_constant_bit_rate_flow_has_the_usual_metrics():
     assert numbers["energy"] - numbers["energy_above_idle"] == pytest.approx(4 * 20 * 0.82)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("strategy, copies", [("subscription", 2), ("mpl", 2), ("flood", 3)])
 def test_the_routing_load_counts_all_packets_but_the_copies_of_events(strategy, copies):
     overrides = {"node.strategy": strategy, "run.duration": 22, "run.warm_up": 9, "run.deadline": 1}

@@ -63,6 +63,7 @@ def test_events_without_subscribers_are_not_sent(chain):
     assert not [record for record in of_kind(chain, "forwarded") if record["event"] in unwanted]
 
 
+@pytest.mark.extended
 def test_every_record_matches_the_schema(chain, park):
     for directory in (chain, park):
         seen = set()

@@ -117,6 +117,7 @@ def test_pairs_without_a_path_loss_in_an_event_log_get_a_warning():
     assert codes(load("partial-path-loss")) == ["unlisted-links"]
 
 
+@pytest.mark.extended
 def test_each_event_counts_until_the_run_ends_if_the_deadline_is_longer():
     assert codes(load("long-deadline")) == []
     shorter = {"run.duration": 300, "run.window": [0, 300], "run.grace": 0, "workload.flows.every": 30}

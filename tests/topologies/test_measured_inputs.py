@@ -89,6 +89,7 @@ def test_the_mean_speed_of_a_generated_trace_leaves_out_the_last_legs():
     assert re.search(r" 100 s, .*mean speed 9.54 m/s", load("slow-last-leg").trace().summary())
 
 
+@pytest.mark.extended
 def test_equal_flows_have_equal_goodput_whenever_they_start():
     flows = measure_scenario(load("aodv-chain", {"workload.flows": str(SCENARIOS / "late-flow.cbr")}))["flows"]
     assert [flow["goodput"] for flow in flows] == pytest.approx([16384, 16384])

@@ -23,7 +23,8 @@ def numbers(folder, scenario, keys=()):
     return measure_scenario(topologies.load(folder / "x.toml", dict(keys)))["numbers"]
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize(
     ("key", "rows", "lost_seconds"),
     [

@@ -73,7 +73,7 @@ def outcome(kind, path, written):
     return "in doubt" if written.doubtful else "needs a key"
 
 
-@pytest.mark.seeds(1, extended=20)
+@pytest.mark.seeds(extended=1, expensive=20)
 def test_a_table_gives_its_true_schedule_or_a_refusal_with_the_key_that_does(tmp_path, seed):
     outcomes = Counter()
     for kind in READERS:

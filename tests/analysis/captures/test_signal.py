@@ -108,6 +108,7 @@ def test_percentiles_of_the_counts_equal_those_of_the_frames(frames, percent):
     assert _level(Signals(frames), percent) == pytest.approx(np.percentile(levels, percent))
 
 
+@pytest.mark.extended
 def test_the_analysis_reports_the_signals_of_hosts_only(tmp_path, study):
     data = capture(*(datagram(2, level) for level in (-50, -60, -70, -80, -90)))
     result = study(field_run(tmp_path, dict.fromkeys(("0.pcap", "1.pcap", "walk.pcap"), data)).path)

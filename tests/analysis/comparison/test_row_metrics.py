@@ -64,6 +64,7 @@ def test_the_rows_are_those_of_the_built_in_metrics(results):
     assert set(runs[keys[2]]) == {1}
 
 
+@pytest.mark.extended
 def test_a_start_up_counts_only_on_request(tmp_path):
     run = simulate(tmp_path, {}, [[0, 0], [100, 0], [5000, 0]])  # The last host never joins.
     analyse_run(run)

@@ -48,6 +48,7 @@ def test_a_mean_over_both_counts_a_shared_run_once(results):
     assert (len(comparison.left.runs), len(comparison.right.runs), comparison.rows[0].runs) == (3, 3, 3)
 
 
+@pytest.mark.extended
 def test_the_report_of_both_has_each_run_once(results, tmp_path):
     results.write_report(tmp_path / "report.html")
     assert "3 settings, 8 runs" in (tmp_path / "report.html").read_text()

@@ -158,6 +158,7 @@ def device_in_the_loop(path, delays, error=0.0028):
     return log.write(path)
 
 
+@pytest.mark.extended
 def test_a_delivery_that_is_early_within_the_clock_error_is_safe_and_has_no_latency(tmp_path):
     result = analyse_run(device_in_the_loop(tmp_path / "run", [[0.002], [-0.0007], [-0.0027], [0.004]]))
     assert Summary.of_run(result).correct
@@ -165,6 +166,7 @@ def test_a_delivery_that_is_early_within_the_clock_error_is_safe_and_has_no_late
     assert outcomes(tmp_path / "run").latency.tolist() == pytest.approx([0.002, 0, 0, 0.004])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("delays", "violated"), [([-0.0029], "unpublished"), ([-0.0007, 0.0001], "twice")])
 def test_the_clock_error_excuses_no_real_violation(tmp_path, delays, violated):
     result = analyse_run(device_in_the_loop(tmp_path / "run", [[0.002], delays]))
@@ -181,6 +183,7 @@ def test_only_a_real_violation_fails_the_command(tmp_path, spark, delays, code):
     assert ("Safety is VIOLATED" in result.stdout) == bool(code)
 
 
+@pytest.mark.extended
 def test_each_latency_is_shown_with_the_largest_clock_error(tmp_path):
     results = [analyse_run(device_in_the_loop(tmp_path / str(error), [[0.002]], error)) for error in (0.0028, 0.0061)]
     assert [result.numbers["clock_error"] for result in results] == [0.0028, 0.0061]
@@ -193,6 +196,7 @@ def test_each_latency_is_shown_with_the_largest_clock_error(tmp_path):
     assert "clock error" not in Summary("simulated", [results[0].numbers | {"clock_error": math.nan}]).table()
 
 
+@pytest.mark.extended
 def test_explain_and_compare_state_the_clock_error(tmp_path):
     paths = [device_in_the_loop(tmp_path / str(error), [[-0.0007], [0.002]], error) for error in (0.0028, 0.0061)]
     (paths[1] / "scenario.toml").write_text((paths[1] / "scenario.toml").read_text().replace("150.0", "200.0"))

@@ -72,6 +72,7 @@ def classify(path, cases) -> list[str]:
     return analyse_run(log.write(path / "run")).tables.read("outcomes").sort_by("published")["reason"].to_pylist()
 
 
+@pytest.mark.extended
 def test_causes(tmp_path):
     assert [(*case[:2], cause) for case, cause in zip(CASES, classify(tmp_path, CASES), strict=True)] == CASES
 

@@ -36,6 +36,7 @@ def outcomes(flooded):
     return flooded.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
+@pytest.mark.extended
 def test_the_physical_bound_uses_one_way_links(flooded, outcomes):
     assert outcomes.loc[[("0.1.1", 1), ("0.1.1", 2)], "bound"].tolist() == [10.0, 10.0]
     assert outcomes.loc[("0.1.2", 3), "bound"] == 24.0  # carried from 20 to 24 s
@@ -84,6 +85,7 @@ def test_duplicates_are_unknown(flooded):
     assert math.isnan(flooded.numbers["duplicates"])
 
 
+@pytest.mark.extended
 def test_only_a_loss_that_needs_a_weak_link_is_blamed_on_it_and_stays_within_the_bound(tmp_path):
     log = Log(3, 30.0, deadline=2.0)
     log.scenario["node"] = {"tree": "none", "strategy": "flood"}

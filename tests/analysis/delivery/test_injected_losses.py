@@ -26,11 +26,12 @@ def test_every_cause_is_injected():
 
 
 # These read special evidence from the records. test_loss_causes_rules.py has the other rules in the default tier.
-DEFAULT_TIER = ("held back", "away", "rejected", "full radio", "full channel", "corrupted")
+IN_CI = ("held back", "away", "rejected", "full radio", "full channel", "corrupted")
 
 
-@pytest.mark.expensive_after(len(DEFAULT_TIER))
-@pytest.mark.parametrize("name", dict.fromkeys([*DEFAULT_TIER, *INJECTIONS]))
+@pytest.mark.extended
+@pytest.mark.expensive_after(len(IN_CI))
+@pytest.mark.parametrize("name", dict.fromkeys([*IN_CI, *INJECTIONS]))
 def test_an_injected_cause_is_identified(tmp_path, monkeypatch, name):
     check(INJECTIONS[name], run_injection(INJECTIONS[name], tmp_path / "run", monkeypatch, TIMES))
 

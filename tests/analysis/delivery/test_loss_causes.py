@@ -57,6 +57,7 @@ def outcomes(tmp_path_factory):
     return result.tables.read("outcomes").to_pandas().set_index(["event", "node"]).sort_index()
 
 
+@pytest.mark.extended_after(6)
 @pytest.mark.parametrize(
     "number, node, reason, detail, hop",
     [

@@ -107,6 +107,7 @@ def test_counts_and_latency(result):
     assert n["ratio_to_bound"] == pytest.approx(2 / 12)
 
 
+@pytest.mark.extended
 def test_reasons(outcomes):
     assert reason(outcomes, 1, 5) == "partitioned"
     assert reason(outcomes, 2, 4) == reason(outcomes, 2, 6) == "overflow"

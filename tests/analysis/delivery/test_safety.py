@@ -9,6 +9,7 @@ from tests.analysis.support.field_runs import WANTED, field, write
 from tests.analysis.support.rundirs import Log
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("recorded", "unpublished"), [((3, 4), 0), ((1, 4), 2)])
 def test_only_the_earliest_publication_records_may_be_missing(tmp_path, recorded, unpublished):
     log = field(2, 60.0)
@@ -25,7 +26,7 @@ def test_only_the_earliest_publication_records_may_be_missing(tmp_path, recorded
     assert any(note.startswith("2 publications are not on record") for note in result.notes)
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended
 @pytest.mark.parametrize(("times", "across"), [((10.1, 21.0), 1), ((10.1, 11.0), 0), ((10.1, 21.0, 22.0), 1)])
 def test_a_repeat_after_a_restart_counts_and_is_explained(tmp_path, times, across):
     log = Log(2, 60.0)

@@ -22,6 +22,7 @@ def scenario(**subscription: float) -> topologies.Scenario:
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("at, until, expected", [(5.9, 6.6, 2), (7.9, 8.7, 3), (8.3, 9.1, 3)])
 def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expected):
     assert measure_scenario(scenario(at=at, until=until))["numbers"]["expected"] == expected

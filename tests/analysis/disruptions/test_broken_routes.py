@@ -32,6 +32,7 @@ def analysed(log, folder, columns=COLUMNS):
     return rows(result, "disruptions", columns)[1:], result
 
 
+@pytest.mark.extended
 def test_a_route_that_breaks_while_another_path_exists_is_a_disruption(tmp_path):
     contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (3, 5, 0.0, 11.9), (4, 5, 0.0), *DETOUR]
     log = mesh(dict.fromkeys((12, 13, 14)), contacts, {12: (0, 1, 2), 13: (0, 1, 2)})
@@ -45,6 +46,7 @@ def test_a_route_that_breaks_while_another_path_exists_is_a_disruption(tmp_path)
     assert describe(result.disruptions.iloc[1], result.run.hosts) == "a route lost its link between h1 and h2"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("routes", "broken"), [({}, (1, 2, 11.5)), ({11: (0, 3, 4, 2)}, (3, 4, 11.75))])
 def test_the_last_route_or_else_a_shortest_path_shows_which_break_it_was(tmp_path, routes, broken):
     contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (0, 3, 0.0), (2, 4, 0.0), (3, 4, 0.0, 11.75), (3, 5, 0.0), (4, 5, 0.0)]
@@ -54,6 +56,7 @@ def test_the_last_route_or_else_a_shortest_path_shows_which_break_it_was(tmp_pat
     assert analysed(mesh({12: None}, contacts, routes), tmp_path, "host peer broke")[0] == [broken]
 
 
+@pytest.mark.extended
 def test_the_time_in_which_traffic_flowed_after_a_break_is_not_the_protocols(tmp_path):
     contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (4, 5, 0.0), *DETOUR]
     log = mesh({15: None, 18: None}, contacts, {15: (0, 1, 2), 18: (0, 1, 2)})
@@ -62,6 +65,7 @@ def test_the_time_in_which_traffic_flowed_after_a_break_is_not_the_protocols(tmp
     assert result.numbers["disruption_worst"] == 2.02
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("last_loss", [13, 15])
 def test_the_losses_after_a_partition_are_not_blamed_on_a_later_crash(tmp_path, last_loss):
     contacts = [(0, 1, 0.0), (1, 2, 0.0, 11.5), (1, 2, 12.5), (0, 3, 0.0), (3, 4, 0.0), (4, 5, 0.0)]
@@ -71,17 +75,20 @@ def test_the_losses_after_a_partition_are_not_blamed_on_a_later_crash(tmp_path, 
     assert found == [("partition", pytest.approx(last_loss + 1.01 - 12.5), last_loss - 11), ("host", None, 4)]
 
 
+@pytest.mark.extended
 def test_a_protocol_may_give_up_a_route_that_works(tmp_path):
     log = mesh({12: None}, [(0, 1, 0.0), (1, 2, 0.0), (4, 5, 0.0), *DETOUR], {11: (0, 1, 2)})
     assert analysed(log, tmp_path)[0] == [("route", "closed", "rerouted", 0, 2, 12, 13.01, 1.01, 1)]
 
 
+@pytest.mark.extended
 def test_a_frame_that_the_radio_lost_is_no_disruption(tmp_path):
     contacts = [(0, 1, 0.0), (1, 2, 0.0), (0, 2, 0.0, 11.5), (4, 5, 0.0), *DETOUR]
     found, result = analysed(mesh({12: None}, contacts, {12: (0, 1, 2)}), tmp_path)
     assert (found, result.numbers["budget_lost_radio"]) == ([], 1)
 
 
+@pytest.mark.extended
 def test_a_dead_relay_has_a_bypass_and_its_downtime_is_not_the_protocols(tmp_path):
     log = mesh({12: None, 13: None}, [(0, 1, 0.0), (1, 2, 0.0), (4, 5, 0.0), *DETOUR], {12: (0, 1), 13: (0, 1)})
     log.add(-1, 12.0, "host_down", host=1, cause="crash")
@@ -90,12 +97,14 @@ def test_a_dead_relay_has_a_bypass_and_its_downtime_is_not_the_protocols(tmp_pat
     assert (result.numbers["lost_node_down"], result.numbers["disruption_worst"]) == (2, 2.01)
 
 
+@pytest.mark.extended
 def test_a_crash_that_no_pair_met_shows_nothing_of_the_protocol(tmp_path):
     log = mesh({}, [(0, 1, 0.0), (1, 2, 0.0), (4, 5, 0.0), *DETOUR])
     log.add(-1, 12.0, "host_down", host=1, cause="crash")
     assert analysed(log, tmp_path, "protocol_seconds bypass_seconds")[0] == [(None, None)]
 
 
+@pytest.mark.extended
 def test_a_fallen_hosts_episode_lasts_until_it_is_served_again(tmp_path):
     log = mesh(dict.fromkeys((12, 13, 14, 15)), [(0, 1, 0.0), (1, 2, 0.0), (4, 5, 0.0), *DETOUR], {14: (0, 1, 2)})
     log.add(-1, 11.5, "host_down", host=2, cause="crash")
@@ -106,7 +115,8 @@ def test_a_fallen_hosts_episode_lasts_until_it_is_served_again(tmp_path):
     assert [result.numbers[f"budget_lost_{cause}"] for cause in ("subscriber_down", "return", "radio")] == [2, 2, 0]
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("strategy", ["olsr", "aodv", "adaptive", "shortest_path"])
 def test_an_interruption_is_the_silence_after_a_relays_crash(tmp_path, strategy):
     positions = [[0, 0], [90, 40], [180, 0], [45, -80], [135, -80]]
@@ -125,6 +135,7 @@ def test_an_interruption_is_the_silence_after_a_relays_crash(tmp_path, strategy)
     assert result.numbers["interruption_worst"] == pytest.approx(silence, abs=0.1)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("left_tree", "reason"), [(13.5, "radio"), (14.5, "separate_trees")])
 def test_a_returned_host_that_is_still_on_its_own_tree_does_not_blame_the_radio(tmp_path, left_tree, reason):
     log = stream(dict.fromkeys((12, 13, 14)))

@@ -24,6 +24,7 @@ def budget_of(log, folder):
     return {part: pytest.approx(tuple(numbers), abs=0.02) for part, *numbers in parts if any(numbers)}, result
 
 
+@pytest.mark.extended
 def test_a_delay_is_shared_among_the_phases_and_its_pair_goes_to_the_longest(tmp_path):
     budget, result = budget_of(repaired({12: 2.75, 13: 1.75, 14: 0.75}), tmp_path)
     assert budget == {"detection": (0, 0, 1), "search": (0, 3, 3.5), "routes": (0, 0, 0.75)}
@@ -31,6 +32,7 @@ def test_a_delay_is_shared_among_the_phases_and_its_pair_goes_to_the_longest(tmp
     assert rows(result, "disruptions", columns)[1] == (1.5, 1.5, 0, 5.25, 14.75)
 
 
+@pytest.mark.extended
 def test_detection_lasts_until_the_orphan_notices_although_its_parent_has_noticed_before(tmp_path):
     log = repaired({12: 2.75, 13: 1.75, 14: 0.75})
     log.add(2, 14.25, "repair_started", reconfiguration_id="0-2.00000001", cause="repair")
@@ -41,12 +43,14 @@ def test_detection_lasts_until_the_orphan_notices_although_its_parent_has_notice
     assert rows(result, "disruptions", "noticed detection_seconds search_seconds")[1] == (13, 2.75, 0.25)
 
 
+@pytest.mark.extended
 def test_a_loss_goes_to_the_step_that_its_reason_names(tmp_path):
     log = repaired({12: None, 14: None, 18: 0.5})
     log.add(0, 13.0, "event_dropped", event=event_at(12), link="0-2.00000001", reason="link_lost")
     assert budget_of(log, tmp_path)[0] == {"detection": (1, 0, 0), "search": (1, 0, 0), "radio": (0, 1, 0.5)}
 
 
+@pytest.mark.extended
 def test_a_partition_is_never_the_protocols_time(tmp_path):
     delays = {12: None, 13: None, 14: 4.5, 15: None, 16: 2.5, 17: 1.5, 18: 0.5}
     budget, result = budget_of(repaired(delays, path_from=17.5, joined=18.5), tmp_path)
@@ -55,6 +59,7 @@ def test_a_partition_is_never_the_protocols_time(tmp_path):
     assert rows(result, "disruptions", columns)[1] == (6, 0, 1, 3, 2)
 
 
+@pytest.mark.extended
 def test_a_middleware_shows_only_what_was_unavoidable(tmp_path):
     log = stream({12: None})
     log.scenario["middleware"] = {"system": "mqtt"}

@@ -79,8 +79,9 @@ def brute_force(result) -> list[tuple]:
     return sorted(found)
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("seed", range(20, 28))
-@pytest.mark.extended_after(1)
 def test_interruptions_agree_with_brute_force_and_the_budget_adds_up(tmp_path, seed):
     scenario = random_scenario(seed)
     scenario["workload"]["publish_interval"] = 0.7
@@ -106,6 +107,7 @@ def analysed(log, folder):
     return rows(result, "interruptions", "began ended seconds lost_pairs delayed_pairs"), result
 
 
+@pytest.mark.extended
 def test_losses_and_delays_in_a_row_are_one_interruption_until_the_next_delivery(tmp_path):
     log = stream({12: None, 13: None, 14: 1.5, 15: 0.5, 17: 0.1, 19: 0.25})
     found, result = analysed(log, tmp_path)
@@ -115,23 +117,27 @@ def test_losses_and_delays_in_a_row_are_one_interruption_until_the_next_delivery
     assert "interruption, longest" in Summary.of_run(result).table(brief=True)
 
 
+@pytest.mark.extended
 def test_the_brief_table_says_at_which_resolution_no_interruption_was_seen(tmp_path):
     _, result = analysed(stream({}), tmp_path)
     rows = [row[1:3] for row in Summary.of_run(result).brief_rows() if row[0] == "Interrupted"]
     assert rows == [("interruptions", "0"), ("resolution", "1.00 s")]
 
 
+@pytest.mark.extended
 def test_a_partition_is_no_interruption(tmp_path):
     log = stream({12: None, 13: None, 14: 2.5, 15: None}, contacts=[(0, 2, 0.0, 12.25), (0, 2, 16.0)])
     assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (16, 16.01, 0.01, 0, 1)]
 
 
+@pytest.mark.extended
 def test_a_slow_flow_is_not_held_up_and_the_last_loss_ends_with_the_flow(tmp_path):
     found, result = analysed(stream({20: None}, latency=0.5), tmp_path)
     assert found == [(20, 21, 1, 1, 0)]
     assert result.budget["delayed_pairs"].sum() == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("delivered", "ended"), [({38: 38.25, 39: 39.01}, 38.25), ({}, 39.5)])
 def test_a_stop_at_the_windows_end_lasts_as_long_as_the_later_events_show(tmp_path, delivered, ended):
     log = stream({})
@@ -144,11 +150,13 @@ def test_a_stop_at_the_windows_end_lasts_as_long_as_the_later_events_show(tmp_pa
     assert found == [(34.5, ended, ended - 34.5, 1, 0)]
 
 
+@pytest.mark.extended
 def test_a_pair_counts_once_although_a_partition_splits_its_wait(tmp_path):
     log = stream({12: None, 13: None}, contacts=[(0, 2, 0.0, 12.25), (0, 2, 12.5)])
     assert analysed(log, tmp_path)[0] == [(12, 12.25, 0.25, 1, 0), (12.5, 14.01, 1.51, 1, 0)]
 
 
+@pytest.mark.extended
 def test_what_was_not_measured_is_not_zero(tmp_path):
     _, undisturbed = analysed(stream({}), tmp_path / "a")
     assert (undisturbed.numbers["interruptions"], undisturbed.numbers["interruption_worst"]) == (0, 0)

@@ -89,8 +89,9 @@ CASES = [(cause, protocol) for cause in SCRIPTS for protocol in NODES]
 CASES.remove(("carrying", "aodv"))  # It keeps its events while it looks for a route.
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize(("cause", "protocol"), CASES)
-@pytest.mark.extended_after(1)
 def test_the_known_cause_gets_the_wait(tmp_path, cause, protocol):
     faults, tables, settings = SCRIPTS[cause]
     result = simulated(tmp_path, NODES[protocol] | settings.get(protocol, {}), faults, **tables)
@@ -132,6 +133,7 @@ def thinned(path, folder, every, through):
     return analyse_run(folder)
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("every", [0.05, 0.5, 2.5])
 @pytest.mark.parametrize("share", [0.1, 0.8])
 @pytest.mark.extended
@@ -146,12 +148,14 @@ def test_the_true_length_of_a_break_lies_between_its_bounds(tmp_path, dense_run,
     assert most - least <= 2 * every + DENSE
 
 
+@pytest.mark.extended
 def test_a_lone_loss_gives_only_an_upper_bound(tmp_path):
     result = simulated(tmp_path, NODES["aodv"], DETOUR, every=2.5)
     assert result.numbers["interruption_median_min"] == 0
     assert "interruption, median   at most 2." in Summary.of_run(result).table(brief=True)
 
 
+@pytest.mark.extended
 def test_a_host_that_starts_out_of_range_is_in_a_partition(tmp_path):
     result = simulated(tmp_path, NODES["tree"], links(0, "cut", (1, 2), (2, 3)) + links(35, "restore", (1, 2)))
     startup, partition = rows(result, "disruptions", "kind cause cut_off seconds no_path_seconds lost_pairs")
@@ -162,6 +166,7 @@ def test_a_host_that_starts_out_of_range_is_in_a_partition(tmp_path):
     assert f"Out of range: host 2 for the first 35.0 s ({lost:.0f} lost)." in Summary.of_run(result).answers[1].text
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("asked", "pairs"), [(0, 20), (25, 15), (36, 4)])
 def test_a_subscriber_that_begins_down_counts_from_when_the_workload_asks(tmp_path, asked, pairs):
     workload = {
@@ -174,6 +179,7 @@ def test_a_subscriber_that_begins_down_counts_from_when_the_workload_asks(tmp_pa
     assert result.numbers["budget_lost_subscriber_down"] == max(pairs - 12, 0)
 
 
+@pytest.mark.extended
 def test_uptime_says_why_a_host_went_down(tmp_path):
     faults = host(BREAK, "crash", 1) + host(30, "start", 1) + host(31, "stop", 1)
     result = simulated(tmp_path, NODES["aodv"], faults, hosts={"3": {"battery": 5}})
@@ -181,6 +187,7 @@ def test_uptime_says_why_a_host_went_down(tmp_path):
     assert rows(result, "uptime", "node cause") == causes
 
 
+@pytest.mark.extended
 def test_an_event_that_expired_out_of_range_is_not_charged_to_the_protocol(tmp_path):
     event = {"hosts": [0], "at": 26, "until": 30, "every": 0.25, "lifetime": 0.5, "event": {"kind": "a"}}
     workload = {"flows": [], "publish": [event], "subscribe": [{"hosts": [2], "filter": "kind = 'a'"}]}

@@ -8,8 +8,9 @@ from roamcast.emulation import runner
 from tests.analysis.disruptions.oracle import Oracle, random_scenario
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.extended_after(1)
 def test_the_episodes_and_their_pairs_agree_with_brute_force(tmp_path, seed):
     result = analyse_run(runner.run(topologies.build(random_scenario(seed)), tmp_path / "run"))
     oracle = Oracle(result)

@@ -76,6 +76,8 @@ def assert_replayed(result, snapshots: list) -> int:
     return len(rows)
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("reconciler", RECONCILERS)
 def test_the_times_of_one_repair_equal_a_replay_of_the_real_tables(tmp_path, snapshots, reconciler):
     result = analyse_run(link_break(tmp_path, {"reconcile": reconciler}))
@@ -88,6 +90,7 @@ def test_the_times_of_one_repair_equal_a_replay_of_the_real_tables(tmp_path, sna
     assert result.numbers["reconciliation_bytes"] == repair["reconciliation_bytes"] > 0
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("reconciler", RECONCILERS)
 def test_the_times_in_the_park_equal_a_replay_of_the_real_tables(tmp_path, snapshots, reconciler):
@@ -95,6 +98,8 @@ def test_the_times_in_the_park_equal_a_replay_of_the_real_tables(tmp_path, snaps
     assert assert_replayed(analyse_run(runner.run(scenario, tmp_path / "run")), snapshots) >= 10
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("forwarding", ["simple", "covering", "merging"])
 def test_each_way_of_forwarding_has_the_times(tmp_path, forwarding):
     filters = {4: ["n > 1", "n > 5"], 3: ["n < 3"], 2: ["n > 7"]}
@@ -109,6 +114,7 @@ def test_each_way_of_forwarding_has_the_times(tmp_path, forwarding):
     assert repair["cleaned"] > repair["noticed"] + 0.5
 
 
+@pytest.mark.extended
 def test_a_handoff_serves_the_client_when_the_routes_lead_to_the_new_broker(tmp_path):
     result = analyse_run(handoff(tmp_path))
     [row] = result.disruptions.query("outcome == 'handoff'").to_dict("records")
@@ -117,6 +123,7 @@ def test_a_handoff_serves_the_client_when_the_routes_lead_to_the_new_broker(tmp_
     assert added["t"].max() < row["joined"] == row["reconciled"] <= row["cleaned"] == max(row["joined"], *changes["t"])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kept", ["no record", "thinned"])
 def test_without_complete_records_the_times_are_null(tmp_path, kept):
     run = link_break(tmp_path)

@@ -30,6 +30,7 @@ def analysed(log: Log, folder, columns: str) -> tuple[list[tuple], dict]:
     return [tuple(row[name] for name in columns.split()) for row in rows], result.numbers
 
 
+@pytest.mark.extended
 def test_a_repair_starts_at_the_radio_loss_and_not_at_its_detection(tmp_path):
     log = network(3, (0, 1, 0.0, 20.0), (0, 2, 0.0), (1, 2, 0.0))
     old = log.link(0, 1, 1.0, 23.0)
@@ -40,6 +41,7 @@ def test_a_repair_starts_at_the_radio_loss_and_not_at_its_detection(tmp_path):
     assert (numbers["outage_median"], numbers["outage_noticed"], numbers["disruptions"]) == (3.5, 3.0, 1)
 
 
+@pytest.mark.extended
 def test_a_closed_link_and_a_short_loss_of_all_paths_leave_whole_rows(tmp_path):
     """The two splits of a run in Mininet-WiFi, each with an election and a merge."""
     log = network(3, (0, 1, 0.0, 12.0), (0, 2, 0.0), (1, 2, 0.0, 45.5), (0, 1, 40.0, 50.0), (0, 1, 50.5))
@@ -53,6 +55,7 @@ def test_a_closed_link_and_a_short_loss_of_all_paths_leave_whole_rows(tmp_path):
     assert (numbers["disruption_worst"], numbers["outage_worst"], numbers["outage_disconnected"]) == (10.93, 10.93, 1)
 
 
+@pytest.mark.extended
 def test_contact_may_return_before_anyone_notices_or_never(tmp_path):
     log = network(2, (0, 1, 0.0, 20.0), (0, 1, 21.5, 95.0))
     log.link(0, 1, 1.0, 96.0)
@@ -62,6 +65,7 @@ def test_contact_may_return_before_anyone_notices_or_never(tmp_path):
     assert math.isnan(numbers["outage_median"])
 
 
+@pytest.mark.extended
 def test_a_fallen_host_has_one_row_from_its_crash_over_the_bypass_to_its_return(tmp_path):
     log = network(4, *((i, j, 0.0) for i in range(4) for j in range(i + 1, 4)))
     for leaf in (1, 2, 3):
@@ -77,6 +81,7 @@ def test_a_fallen_host_has_one_row_from_its_crash_over_the_bypass_to_its_return(
     assert (numbers["outage_departures"], numbers["outage_median"]) == (1, 2.5)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("child", "cut_off"), [(1, [0, 1]), (2, [2, 3])])
 def test_of_two_equal_halves_that_without_the_root_is_cut_off(tmp_path, child, cut_off):
     log = network(4, (0, 1, 0.0), (1, 2, 0.0, 20.0), (2, 3, 0.0))
@@ -87,6 +92,7 @@ def test_of_two_equal_halves_that_without_the_root_is_cut_off(tmp_path, child, c
     assert analysed(log, tmp_path, "host cut_off")[0] == [(child, cut_off)]
 
 
+@pytest.mark.extended
 def test_all_hosts_may_be_down_at_once(tmp_path):
     log = network(2, (0, 1, 0.0))
     log.link(0, 1, 1.0)
@@ -97,6 +103,7 @@ def test_all_hosts_may_be_down_at_once(tmp_path):
     assert analysed(log, tmp_path, "host broke joined protocol_seconds")[0] == [(0, 20, 31, 1), (1, 25, 31, 1)]
 
 
+@pytest.mark.extended
 def test_an_outage_is_cut_short_when_its_hosts_leave_the_tree(tmp_path):
     log = network(3, (0, 1, 0.0, 20.0), (0, 2, 0.0, 40.0), (1, 2, 0.0), (0, 1, 50.0))
     log.link(0, 1, 1.0, 20.5)
@@ -108,6 +115,7 @@ def test_an_outage_is_cut_short_when_its_hosts_leave_the_tree(tmp_path):
     assert (numbers["outage_count"], numbers["outage_cut_short"]) == (1, 1)
 
 
+@pytest.mark.extended
 def test_without_radio_links_an_episode_begins_when_a_node_notices(tmp_path):
     log = Log(3, 100.0, warm_up=10.0)
     for host in range(3):
@@ -119,6 +127,7 @@ def test_without_radio_links_an_episode_begins_when_a_node_notices(tmp_path):
     assert rows == [("closed", 23.0, 23.0, 23.5, None, None)]
 
 
+@pytest.mark.extended
 def test_a_client_is_without_a_broker_from_when_it_leaves_its_access_point(tmp_path):
     log = network(3, (0, 1, 0.0), (0, 2, 0.0), (1, 2, 0.0))
     log.scenario["workload"] = {"roam": [2]}
@@ -135,6 +144,7 @@ def test_a_client_is_without_a_broker_from_when_it_leaves_its_access_point(tmp_p
     assert numbers["roam_away"] == 1.0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("strategy", "least_wait"), [("subscription", 0.0), ("shortest_path", 0.1)])
 def test_a_clients_disruption_lasts_until_its_new_broker_serves_it(tmp_path, strategy, least_wait):
     result = analyse_run(simulated.handoff(tmp_path, {"strategy": strategy}))
@@ -145,6 +155,7 @@ def test_a_clients_disruption_lasts_until_its_new_broker_serves_it(tmp_path, str
     assert result.numbers["roam_away"] == pytest.approx(handoff["attached"] - row["broke"])
 
 
+@pytest.mark.extended
 def test_a_broker_that_never_serves_the_client_does_not_end_its_disruption(tmp_path):
     log = network(4, *((i, j, 0.0) for i in range(4) for j in range(i + 1, 4)))
     log.scenario["workload"] = {"roam": [3]}
@@ -162,6 +173,7 @@ def test_a_broker_that_never_serves_the_client_does_not_end_its_disruption(tmp_p
     assert numbers["roam_away"] == 1.0
 
 
+@pytest.mark.extended
 def test_service_resumes_with_the_first_delivery_between_the_parts(tmp_path):
     log = network(3, (0, 1, 0.0, 20.0), (0, 2, 0.0), (1, 2, 0.0))
     log.link(0, 1, 1.0, 21.0)
@@ -181,6 +193,7 @@ def test_service_resumes_with_the_first_delivery_between_the_parts(tmp_path):
     assert describe(row, result.run.hosts) == "the tree link between h1 and h0 broke"
 
 
+@pytest.mark.extended
 def test_the_losses_at_hosts_that_were_down_are_on_the_books(tmp_path):
     result = analyse_run(simulated.crashes(tmp_path))
     numbers = result.numbers
@@ -193,6 +206,7 @@ def test_the_losses_at_hosts_that_were_down_are_on_the_books(tmp_path):
     assert f"Costliest    {costliest['id']}: host 2 crashed at 8.0 s" in Summary.of_run(result).table()
 
 
+@pytest.mark.extended
 def test_a_loss_is_not_charged_to_a_longer_break_that_began_seconds_later(tmp_path):
     log = network(2, (0, 1, 0.0, 20.0), (0, 1, 22.0, 25.0), (0, 1, 40.0))
     log.link(0, 1, 1.0)

@@ -41,6 +41,8 @@ def test_the_signature_covers_the_definitions_and_all_its_sources_exist():
     assert any((SOURCES / name / "definitions/registry.py").exists() for name in analyser.SOURCES)
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(
     ("signature", "suffix"), [("", ""), ("@code@0.4.1", "-0.4.1"), (f"@code@{roamcast.__version__}", None)]
 )

@@ -59,7 +59,7 @@ def test_an_endless_line_is_truncated(tmp_path, monkeypatch):
     assert len(zeros) <= 64 + 128
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("times", "jumps", "gaps"),
     [

@@ -117,6 +117,7 @@ def test_a_kill_at_any_point_leaves_one_version_which_the_next_analysis_replaces
     assert [version for version, _ in itertools.groupby(found)] == ["earlier", "new"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("error", [KeyboardInterrupt, pytest.param(OSError, marks=pytest.mark.extended)])
 def test_ctrl_c_or_a_full_disk_at_any_point_leaves_one_version(run, tmp_path, error):
     tables = Warehouse(tmp_path / "all").partition("a")

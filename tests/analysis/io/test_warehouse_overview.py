@@ -59,6 +59,7 @@ def test_the_number_of_runs_and_their_warnings_need_no_marker(tmp_path, markers_
     assert len(results.where(setting="b")) == 1
 
 
+@pytest.mark.extended
 def test_results_never_change_unnoticed_after_they_were_loaded(tmp_path):
     add(Warehouse(tmp_path), *"abc")
     early, late = load(tmp_path), load(tmp_path)
@@ -70,6 +71,7 @@ def test_results_never_change_unnoticed_after_they_were_loaded(tmp_path):
         late.metrics()
 
 
+@pytest.mark.extended
 def test_a_warehouse_has_no_overview_during_an_update_with_few_runs_or_with_results_of_different_code(tmp_path):
     warehouse = Warehouse(tmp_path)
     add(warehouse, *"ab")
@@ -113,6 +115,7 @@ def test_queries_over_a_study_give_the_same_rows_and_errors_without_its_markers(
     assert rows(unread.table("repairs")) == tables["repairs"]
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("is_merged", [True, False])
 def test_the_tasks_share_a_folder_in_an_object_store(study, tmp_path, monkeypatch, is_merged):

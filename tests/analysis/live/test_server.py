@@ -117,7 +117,8 @@ def test_other_host_names_are_refused(get, host):
     assert get("/", host=host)[0] == get("/good/report.html", host=host)[0] == 403
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize(
     ("change", "state"),
     [

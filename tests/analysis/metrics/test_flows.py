@@ -9,6 +9,7 @@ from tests.analysis.support.rundirs import Log
 from tests.analysis.support.streams import stream
 
 
+@pytest.mark.extended
 def test_the_end_to_end_metrics_by_hand(tmp_path):
     log = Log(3, 30.0)  # a window of 20 s, and a deadline of 10 s
     log.up(0, 1, 2)
@@ -52,6 +53,7 @@ def test_two_clients_of_one_host_are_separate_flows():
     assert flow_facts(pa.Table.from_pylist(rows), (0.0, 10.0), 0.0).jitter == 1.0
 
 
+@pytest.mark.extended
 def test_the_links_of_roaming_clients_are_hops(tmp_path):
     log = stream({}, [(0, 1, 0.0), (1, 3, 0.0), (2, 3, 0.0)], hosts=4)  # The nodes count the one link from 1 to 3.
     log.scenario["workload"] = {"roam": [0, 2]}

@@ -66,6 +66,7 @@ def test_a_misrouted_event_costs_the_same_in_fragments(tmp_path, payload, fragme
     assert (metrics["normalized_cost"], metrics["message_fragments"]) == (10, fragments)
 
 
+@pytest.mark.extended
 def test_routing_load_airtime_and_busy_time_on_a_chain_of_three_equal_a_count_by_hand(tmp_path):
     chain = topologies.build(
         {

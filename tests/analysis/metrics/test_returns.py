@@ -40,6 +40,7 @@ def test_the_losses_after_a_return_have_a_reason_but_stay_out_of_the_ratio(resul
     assert (result.numbers["ratio"], result.numbers["expected_all"]) == (1, len(pairs))
 
 
+@pytest.mark.extended
 def test_a_wait_that_the_window_cuts_short_gives_no_time(result):
     facts = return_facts(samples(result.tables.read("outcomes")), result.uptime, (6, 14))
     assert facts.returns == 1

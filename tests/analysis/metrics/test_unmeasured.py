@@ -14,6 +14,8 @@ def left_tree(log):
         log.add(host, 2.0, "mode_changed", mode="broadcast", cause="breaks", neighbor=None)
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(
     ("change", "contacts", "keys"),
     [

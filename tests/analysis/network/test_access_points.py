@@ -30,6 +30,7 @@ def result(tmp_path_factory):
     return analyse_run(log.write(tmp_path_factory.mktemp("access-points") / "run"))
 
 
+@pytest.mark.extended
 def test_each_change_has_its_interruption_and_the_attachment_and_first_event_at_the_new_access_point(result):
     assert changes(result.ingest.tables["host_association"], result.moves, result.tables) == [
         Change(10.0, DEVICE, "a", "b", 4.0, None, None, None),

@@ -77,6 +77,7 @@ def recount(directory, scenario) -> dict[str, float]:
     }
 
 
+@pytest.mark.extended
 def test_measured_metrics_match_a_recount(tmp_path, capsys):
     path = runs.scenario_file(tmp_path, CLIQUE)
     scenario = topologies.load(path)

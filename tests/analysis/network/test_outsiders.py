@@ -57,6 +57,7 @@ def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(tmp_path):
     assert any("brokers without records (h1)" in note for note in summary.notes)
 
 
+@pytest.mark.extended
 def test_the_map_marks_a_device_without_records_as_unknown(tmp_path):
     result = analyse_run(without(1, chain(3), tmp_path / "run", interface="eth1"))
     assert playback_data(result).data["unknownSince"] == {"1": 0}

@@ -117,6 +117,7 @@ def moved(
     log.add(DEVICE, t + 0.25, "device_admitted", broker=broker, attach_sequence=turn, seconds=0.25, timed_out=timed_out)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize(
     "event, node, reason, detail",
     [

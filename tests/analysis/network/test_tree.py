@@ -55,6 +55,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     assert result.numbers["ordering_abandoned"] == 1
 
 
+@pytest.mark.extended
 def test_exchange_metrics_are_nan_if_the_feature_is_off(tmp_path):
     assert math.isnan(analyse_run(triangle().write(tmp_path / "run")).numbers["exchanges"])
 

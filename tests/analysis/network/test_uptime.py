@@ -128,6 +128,7 @@ def test_clocks_without_an_error_bound_are_named_separately(tmp_path):
     assert "3 could not be aligned" in notes
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("world", "node", "up"),
@@ -158,6 +159,7 @@ def test_the_last_start_or_stop_of_an_instant_counts(tmp_path, world, node, up):
     ]
 
 
+@pytest.mark.extended
 def test_after_a_power_cut_a_node_may_have_run_for_as_long_as_others_heard_it(tmp_path):
     heard = {1: [(0.0, 10.0), (12.0, 22.0)], 2: [(0.0, 50.0)], 3: [(0.0, 15.0), (40.0, 50.0)], 4: [(0.0, 50.0)]}
     log = field(5, 60.0)
@@ -186,6 +188,7 @@ def test_an_unknown_period_begins_after_the_last_record_and_includes_its_end(sta
     assert not unknown.overlaps(4, start, end)
 
 
+@pytest.mark.extended
 def test_a_device_without_records_counts_in_no_churn_rate(tmp_path):
     result = analyse_run(walk_with_a_third_device(tmp_path / "run", last_record=None))
     assert result.numbers["host_churn"] == pytest.approx(60 * 1 / (60 + 30))
@@ -195,6 +198,7 @@ def test_a_device_without_records_counts_in_no_churn_rate(tmp_path):
     assert "the availability of host 2 is unknown" in str(result.notes)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("last_record", "departures", "seconds"), [(20.0, 1, 60 + 60 + 20), (48.0, 2, 3 * 60)])
 def test_a_device_that_is_heard_long_after_its_last_record_did_not_go_down(tmp_path, last_record, departures, seconds):
     result = analyse_run(walk_with_a_third_device(tmp_path / "run", last_record))

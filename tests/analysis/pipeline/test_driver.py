@@ -23,6 +23,7 @@ def warnings(result) -> str:
     return "\n".join(result.tables.read("warnings")["message"].to_pylist())
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("name", reference.NAMES)
 def test_outcomes_and_metrics_equal_those_of_the_previous_code(tmp_path, name):

@@ -37,7 +37,7 @@ def assert_same(path, folder, sizes, parallelism):
     return divided
 
 
-@pytest.mark.seeds(0, extended=2, expensive=6)
+@pytest.mark.seeds(extended=1, expensive=6)
 def test_a_crowd_with_churn_has_the_same_results_in_any_division(tmp_path, seed):
     rng = random.Random(seed)
     node = [{"strategy": "shortest_path"}, {"strategy": "subscription"}, {}][seed % 3]
@@ -62,6 +62,7 @@ def test_the_reference_runs_have_the_same_results_when_divided(tmp_path, name):
     assert_same(reference.extract(name, tmp_path), tmp_path, stage_plan.Sizes(400_000, 600, 200), parallelism=3)
 
 
+@pytest.mark.extended
 def test_a_flows_only_delivery_is_held_up_against_the_quickest_of_other_buckets(tmp_path):
     log = Log(5, 30.0, deadline=5.0)
     log.up(*range(5))

@@ -142,6 +142,7 @@ def test_overhead_leaves_out_the_warm_up_and_the_last_deadline():
     assert "safety-violation" in [diagnostic.code for diagnostic in collector.diagnostics()]  # nobody subscribed
 
 
+@pytest.mark.extended
 def test_the_records_of_a_handoff_give_the_metrics_and_messages_of_their_analysis(tmp_path, monkeypatch):
     monkeypatch.setattr(streaming, "BATCH_RECORDS", 20)
     path = simulated.handoff(tmp_path, payload=30)

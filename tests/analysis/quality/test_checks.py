@@ -85,6 +85,7 @@ def test_clock_errors_add_up():
     assert "nodes 3 could not be aligned" in unaligned.message
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(("value", "code"), [(2, "nothing-expected"), (1, "congestion")])
 def test_measuring_gives_the_warnings_of_the_analysis(tmp_path, value, code):

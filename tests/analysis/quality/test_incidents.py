@@ -87,6 +87,7 @@ def test_each_incident_has_one_warning(result):
     assert list(map(Diagnostic.from_dict, result.tables.read("warnings").to_pylist())) == result.diagnostics
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("ratio_to_bound", "warnings"), [(1.0, 0), (0.99, 1)])
 def test_a_saturated_channel_is_no_warning_if_the_events_arrive_in_time(result, ratio_to_bound, warnings):
     assert len(list(check_saturation(result.ingest.sums["channel_saturated"], ratio_to_bound, {}))) == warnings

@@ -64,6 +64,7 @@ def test_each_ratio_has_that_over_all_subscribers_beside_it(result, page, pairs)
     assert (entry.ratio, entry.ratio_all) == (pairs.query("not node_down")["in_time"].mean(), pairs["in_time"].mean())
 
 
+@pytest.mark.extended
 def test_the_ratio_to_the_bound_over_all_subscribers_names_that_bound(page, pairs):
     bound, ratio = re.search(r"Over all subscribers it is (.*?)\s%, and the ratio to that (.*?)\s%", page).groups()
     assert float(bound) == pytest.approx(100 * pairs["bound"].notna().mean(), abs=0.05)
@@ -77,6 +78,7 @@ def test_the_timeline_has_the_losses_of_hosts_that_were_down(result, pairs):
     assert [loss["reason"] for loss in data["losses"]].count(SUBSCRIBER_DOWN) == lost
 
 
+@pytest.mark.extended
 def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
     faults = [{"at": 8, "action": "crash", "host": 1}, {"at": 12, "action": "start", "host": 1}]
     run = {"duration": 20, "warm_up": 7, "grace": 3, "deadline": 1}
@@ -98,6 +100,7 @@ def test_a_loss_just_after_a_restart_keeps_its_own_cause(tmp_path):
     )
 
 
+@pytest.mark.extended
 def test_a_host_that_starts_late_is_down_until_then(tmp_path):
     changes = [(2, "start", 2), (9, "start", 1), (12, "crash", 1)]  # Host 2 is still a part of the start-up.
     faults = [{"at": at, "action": action, "host": host} for at, action, host in changes]
@@ -107,6 +110,7 @@ def test_a_host_that_starts_late_is_down_until_then(tmp_path):
     assert [(row["node"], row["times"], row["seconds"]) for row in churn.by_host()] == [(1, 1, 11), (2, 0, 2)]
 
 
+@pytest.mark.extended
 def test_a_run_whose_hosts_stay_up_has_no_churn(tmp_path):
     assert find_churn(analyse_run(link_break(tmp_path))) is None
 
@@ -122,6 +126,7 @@ def test_hosts_rank_by_their_losses_and_then_by_their_time_down_and_unaffected_o
     ]
 
 
+@pytest.mark.extended
 def test_a_loss_after_a_restart_names_the_hosts_disruption_and_the_part_return(tmp_path):
     faults = [{"at": 8, "action": "crash", "host": 2}, {"at": 10, "action": "start", "host": 2}]
     run = {"duration": 16, "warm_up": 7, "grace": 1, "deadline": 1}

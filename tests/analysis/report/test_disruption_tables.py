@@ -2,6 +2,8 @@
 
 import shutil
 
+import pytest
+
 from roamcast.analysis.io.schema import arrow_schema
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.report import html
@@ -16,6 +18,7 @@ def table(page: str, figure: str) -> list[list[str]]:
     return cells(page.partition(f'id="{figure}"')[2], "")
 
 
+@pytest.mark.extended
 def test_the_tables_add_up_to_the_lost_pairs_of_all_subscribers(tmp_path):
     result = analyse_run(crashes(tmp_path))
     page = html.render(result)
@@ -33,6 +36,7 @@ def test_the_tables_add_up_to_the_lost_pairs_of_all_subscribers(tmp_path):
     assert f"{lost} of {result.numbers['expected_all']:.0f} pairs were" in page
 
 
+@pytest.mark.extended
 def test_a_split_is_listed_as_a_partition_and_its_card_names_the_election(tmp_path):
     page = html.render(analyse_run(split_and_merge(tmp_path)))
     assert [row[:2] for row in table(page, "disruption-kinds")][:2] == [["partition", "1"], ["start-up", "1"]]
@@ -40,6 +44,7 @@ def test_a_split_is_listed_as_a_partition_and_its_card_names_the_election(tmp_pa
     assert '["new leader","2, after ' in page
 
 
+@pytest.mark.extended
 def test_a_protocol_without_a_tree_has_interruptions_and_unknown_phases_and_messages(tmp_path):
     result = analyse_run(detour(tmp_path))
     page = html.render(result)
@@ -54,6 +59,7 @@ def test_a_protocol_without_a_tree_has_interruptions_and_unknown_phases_and_mess
     assert "Without a tree, the routing messages name no break, so the messages of single" in page
 
 
+@pytest.mark.extended
 def test_the_messages_are_known_only_with_captures(tmp_path):
     path = link_break(tmp_path)
     result = analyse_run(path)
@@ -66,6 +72,7 @@ def test_the_messages_are_known_only_with_captures(tmp_path):
     assert "the messages of single disruptions are unknown" in html.render(analyse_run(path))
 
 
+@pytest.mark.extended
 def test_the_section_on_roaming_has_a_handoff_that_ends_after_the_window(tmp_path):
     run = {"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.2]}
     result = analyse_run(handoff(tmp_path, SLOW, run=run))

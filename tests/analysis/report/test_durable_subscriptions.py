@@ -32,6 +32,7 @@ def result(scenario, tmp_path_factory):
     return analyse_run(runner.run(scenario, tmp_path_factory.mktemp("durable") / "run"))
 
 
+@pytest.mark.extended
 def test_the_summary_counts_the_notices_and_the_pairs_of_hosts_that_were_down(scenario, result):
     collector = MetricsCollector(scenario)
     observe(scenario, collector.record)

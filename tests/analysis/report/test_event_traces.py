@@ -47,6 +47,7 @@ def test_losses_match_the_outcomes(result, lost):
     assert [loss["t"] for loss in data["losses"]] == sorted(round(row["published"] / TICK) for row in lost)
 
 
+@pytest.mark.extended
 def test_the_path_follows_the_tree_and_contains_the_failed_hop(result):
     data = trace_events(result)[0]
     links = result.tree_links
@@ -129,6 +130,7 @@ def test_the_sample_is_bounded_and_spread_over_the_run(result, lost, monkeypatch
     assert data["lost"] == len(lost)
 
 
+@pytest.mark.extended
 def test_the_evidence_has_the_names_of_the_map(tmp_path):
     hosts = {"names": ["ann", "ben", "chloe"], "ben": {"node": {"selfish": True}}}
     [loss] = trace_events(analyse_run(simulate(tmp_path, {"strategy": "flood"}, hosts=hosts)))[0]["losses"]

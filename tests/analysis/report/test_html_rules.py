@@ -158,6 +158,7 @@ def test_the_timeline_has_the_path_of_each_loss_and_an_events_area(report):
     assert report.data["events"]["0.1.1"]["area"] == [7, 8, 9]
 
 
+@pytest.mark.extended
 def test_the_outages_of_the_window_are_drawn_by_duration_and_only_with_a_tree(result, monkeypatch):
     for name in (*CHARTS, "queueing", "channel_load"):
         monkeypatch.setattr(charts, name, lambda *given: given)

@@ -34,6 +34,7 @@ def drawn(figure, texts):
     return [text.get_text() for text in texts]
 
 
+@pytest.mark.extended
 def test_a_legend_has_every_label(tmp_path):
     results = write_study(tmp_path, LABELS)
     figure = results.plot("ratio")
@@ -45,6 +46,7 @@ def test_a_legend_has_every_label(tmp_path):
     assert all(f">{label}<" in svg for label in LABELS)
 
 
+@pytest.mark.extended
 def test_rows_and_panels_have_every_label(tmp_path):
     results = write_study(tmp_path, LABELS)
     figure = results.plot("ratio", x="label")

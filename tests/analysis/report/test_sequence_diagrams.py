@@ -46,6 +46,7 @@ def test_the_costliest_are_kept_and_a_note_says_how_many(result, monkeypatch, li
     assert notes == ([expected] if limits else [])
 
 
+@pytest.mark.extended
 def test_a_long_diagram_keeps_its_notes_and_the_messages_around_the_join(tmp_path, monkeypatch):
     merged = analyse_run(split_and_merge(tmp_path))
 
@@ -93,6 +94,7 @@ def test_a_mark_has_its_links_only_for_their_time(result):
     assert second["t"] <= down < second["end"]
 
 
+@pytest.mark.extended
 def test_a_diagram_starts_with_the_hosts_at_the_new_and_the_old_link(result):
     principals = [mark["diagram"]["hosts"][: mark["diagram"]["principals"]] for mark in repairs(result)]
     assert principals == [[4, 3, 2], [4, 2, 3], [4, 3, 2]]
@@ -104,6 +106,7 @@ def test_every_message_type_in_a_diagram_has_its_meaning(result):
     assert data["meanings"]["RREP"] == messages()["RREP"].doc
 
 
+@pytest.mark.extended
 def test_the_map_marks_a_host_only_while_it_is_cut_off(tmp_path):
     faults = [
         {"at": 0, "action": "cut", "link": [3, 4]},

@@ -86,6 +86,7 @@ def notes(diagram: Diagram) -> list[tuple[int, str]]:
     return [(step.host, step.text) for step in diagram.steps if isinstance(step, Note)]
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("node", "characteristic"),
@@ -108,6 +109,7 @@ def test_a_repair_has_the_messages_of_the_capture(tmp_path, node, characteristic
     assert {"STALLED", "PROBE", "RREP", "JOIN", "ACTIVATE", "LATE", characteristic} <= {sent.type for sent in expected}
 
 
+@pytest.mark.extended
 def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
     path = handoff(tmp_path)
     [diagram] = diagrams_of(path)
@@ -182,6 +184,7 @@ def test_a_crashed_parent_is_the_start_of_the_repair(tmp_path):
     assert (4, "opens a link to 3") in notes(diagram)
 
 
+@pytest.mark.extended
 def test_an_election_and_its_merge_share_a_diagram(tmp_path):
     [diagram] = diagrams_of(split_and_merge(tmp_path))
     texts = [step.text if isinstance(step, Note) else step.label for step in diagram.steps]
@@ -190,6 +193,7 @@ def test_an_election_and_its_merge_share_a_diagram(tmp_path):
     )
 
 
+@pytest.mark.extended
 def test_a_return_has_the_search_for_a_broker_and_the_attachment(tmp_path):
     [diagram] = diagrams_of(client_return(tmp_path))
     texts = [step.text if isinstance(step, Note) else step.label for step in diagram.steps]
@@ -197,6 +201,7 @@ def test_a_return_has_the_search_for_a_broker_and_the_attachment(tmp_path):
     assert (12, 3, "gains radio contact with 0") in [step[:3] for step in diagram.steps if isinstance(step, Note)]
 
 
+@pytest.mark.extended
 def test_a_disruption_on_which_no_protocol_acted_has_its_own_times(tmp_path):
     diagram, *_ = diagrams_of(crashes_at_once(tmp_path))
     assert [step[:3] for step in diagram.steps[:2]] == [(BREAK, 1, "goes down"), (BREAK + 1, 1, "starts again")]

@@ -66,6 +66,7 @@ def sums(rows: pd.DataFrame, purpose: str) -> list[int]:
     return rows[[f"{purpose}_messages", f"{purpose}_bytes"]].sum().tolist()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("action", ["crash", "stop"])
 def test_simultaneous_repairs_add_up_to_the_captures_and_the_traffic_records(tmp_path, action):
     """Host 1 goes down, and its children 2 and 3 both need a new parent."""
@@ -91,6 +92,7 @@ def test_simultaneous_repairs_add_up_to_the_captures_and_the_traffic_records(tmp
     assert sums(disruption, "reconciliation") == recorded
 
 
+@pytest.mark.extended
 def test_a_repair_after_a_radio_loss_has_all_messages_but_the_events_and_the_beacons(tmp_path):
     result = analyse_run(link_break(tmp_path))
     repairs = table(result, "repairs")
@@ -106,6 +108,7 @@ def test_a_repair_after_a_radio_loss_has_all_messages_but_the_events_and_the_bea
     assert without.dropna(axis=1).equals(repairs.filter(regex="^(?!.*_(messages|bytes)$)"))
 
 
+@pytest.mark.extended
 def test_a_move_is_no_handoff_if_handoffs_are_switched_off(tmp_path):
     result = analyse_run(handoff(tmp_path, {"handoff": False}))
     [_, row] = result.tables.read("disruptions").to_pylist()
@@ -116,6 +119,7 @@ def test_a_move_is_no_handoff_if_handoffs_are_switched_off(tmp_path):
     assert result.numbers["roam_first"] > 0
 
 
+@pytest.mark.extended
 def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
     result = analyse_run(handoff(tmp_path))
     handoffs = table(result, "handoffs")
@@ -140,6 +144,7 @@ def test_a_handoff_has_all_messages_but_those_of_normal_service(tmp_path):
     assert sums(handoffs, "control") == totals(messages, [*HANDOFF, "ALIVE"])
 
 
+@pytest.mark.extended
 def test_a_repair_before_the_window_has_a_row_without_an_id(tmp_path):
     result = analyse_run(link_break(tmp_path, run={"duration": 13, "warm_up": 10, "deadline": 2}))
     assert result.numbers["repairs"] == 0
@@ -149,6 +154,7 @@ def test_a_repair_before_the_window_has_a_row_without_an_id(tmp_path):
     assert set(table(result, "positions").query("in_window")["t"]) == {10}
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("example", "overrides"),

@@ -54,6 +54,7 @@ def test_hosts_have_their_names_and_groups(results):
     assert rows == [(0, "Küche", ""), (1, "relay", "near"), (2, "ann", "near"), (3, "ben", "")]
 
 
+@pytest.mark.extended
 def test_exactly_the_events_with_outcomes_have_attributes(results):
     attributes = results.to_pandas("attributes")
     assert set(attributes["event"]) == set(results.to_pandas("outcomes")["event"])

@@ -36,6 +36,7 @@ def merged(tmp_path_factory):
     return tables.root
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("view", ["loss_causes", "delivery_bins"])
 def test_java_scans_the_pairs_and_each_task_sums_its_part(spark, merged, capsys, view):
     load(merged, spark=spark).table(view).explain()

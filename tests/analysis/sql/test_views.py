@@ -170,6 +170,7 @@ def test_piped_queries_go_on_after_an_error(results, folder):
     assert here("sql", "s1", "--format", "csv", "SELECT 2 AS b", cwd=folder).stdout == "b\n2\n"
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "query, message",

@@ -1,5 +1,7 @@
 """Hops that are inferred from the nodes' records alone."""
 
+import pytest
+
 from roamcast.analysis.pipeline.driver import analyse_run
 from roamcast.analysis.tracing.trace import read_traces
 from tests.analysis.support.rundirs import Log
@@ -11,6 +13,7 @@ def hops(log: Log, folder, *events: str) -> list[list[tuple]]:
     return [[(s.start, s.end, s.sender, s.receivers) for s in traces[event].transmissions] for event in events]
 
 
+@pytest.mark.extended
 def test_a_hop_arrives_with_the_receivers_first_record(tmp_path):
     log = Log(3, 60.0)
     log.up(0, 1, 2)
@@ -27,6 +30,7 @@ def test_a_hop_arrives_with_the_receivers_first_record(tmp_path):
     ]
 
 
+@pytest.mark.extended
 def test_a_delivery_ends_only_the_hop_that_brought_the_event(tmp_path):
     log = Log(3, 60.0)
     log.up(0, 1, 2)
@@ -48,6 +52,7 @@ def test_a_delivery_ends_only_the_hop_that_brought_the_event(tmp_path):
     ]
 
 
+@pytest.mark.extended
 def test_a_broadcast_has_the_hosts_whose_first_copy_it_was(tmp_path):
     log = Log(4, 60.0)
     log.up(0, 1, 2, 3)

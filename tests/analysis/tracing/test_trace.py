@@ -23,6 +23,7 @@ def rows(frame, *columns):
     return list(frame.where(frame.notna(), None).itertuples(index=False, name=None))
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize("strategy", ["subscription", "adaptive", "flood", "mpl", "shortest_path", "odmrp"])
 def test_every_strategy_has_the_same_hops_on_a_chain(tmp_path, strategy):
     frame = trace(simulate(tmp_path, {"strategy": strategy}))

@@ -36,6 +36,7 @@ def test_an_event_is_shown_with_its_transmissions_and_its_subscribers(folder):
     ]
 
 
+@pytest.mark.extended
 def test_hosts_appear_by_name_and_equal_retries_share_a_line(tmp_path):
     tables = {
         "hosts": {"names": ["ann", "ben", "chloe"]},
@@ -55,6 +56,7 @@ def test_without_an_event_the_losses_are_listed(folder):
     assert lines[-1].endswith("roamcast explain run 0.1.7")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("event", "advice"), [("0.1.99", "has 20 events, numbered from 0.1.1"), ("x", "such as 0.1.1")]
 )
@@ -88,6 +90,7 @@ def test_repairs_are_listed_with_their_disruption(repaired):
     assert lines[-1].endswith("roamcast explain run repair-1")
 
 
+@pytest.mark.extended
 def test_a_repair_has_the_times_and_the_cost_of_its_disruption(repaired):
     whole = here("explain", "run", "disruption-1", cwd=repaired).stdout.splitlines()
     part = here("explain", "run", "repair-1", cwd=repaired).stdout.splitlines()
@@ -99,6 +102,7 @@ def test_a_repair_has_the_times_and_the_cost_of_its_disruption(repaired):
     assert re.fullmatch(r"  0\.1\.\d+ from 0 reached 4 after .*", whole[-1])
 
 
+@pytest.mark.extended
 def test_the_losses_of_a_host_that_was_down_are_explained(tmp_path):
     costliest = analyse_run(crashes(tmp_path)).disruptions.nlargest(1, "lost_pairs").iloc[0]
     overview = here("explain", "run", cwd=tmp_path).stdout
@@ -140,6 +144,7 @@ def test_an_unknown_id_is_refused(repaired, name, advice):
     assert done.stderr.endswith(f"{advice}\n")
 
 
+@pytest.mark.extended
 def test_a_protocol_without_a_tree_has_interruptions_a_budget_and_unknown_phases(tmp_path):
     result = analyse_run(detour(tmp_path))
     [row] = result.interruptions.to_dict("records")
@@ -161,6 +166,7 @@ def test_a_run_without_handoffs_says_so(repaired):
     assert (done.returncode, done.stdout) == (0, "No handoff happened.\n")
 
 
+@pytest.mark.extended
 def test_a_handoff_that_ends_after_the_window_is_listed_with_its_disruption(tmp_path):
     analyse_run(handoff(tmp_path, run={"duration": 13, "grace": 1, "deadline": 2, "window": [7, 8.1]}))
     done = here("explain", "run", "handoffs", cwd=tmp_path)
@@ -180,6 +186,7 @@ def test_the_overview_lists_only_the_costliest_disruptions(repaired, monkeypatch
     ]
 
 
+@pytest.mark.extended
 def test_a_middleware_has_an_interruption_and_names_the_parts_that_it_does_not_show(tmp_path):
     log = stream({12: None, 13: None})
     log.scenario["middleware"] = {"system": "mqtt"}

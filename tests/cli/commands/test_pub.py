@@ -13,6 +13,7 @@ from tests.support.command import ENVIRONMENT, here, start
 __all__ = ["node", "nodes"]  # fixtures
 
 
+@pytest.mark.extended
 def test_bad_lines_are_reported_and_skipped(node, tmp_path):
     node.start()
     node.ready()
@@ -42,6 +43,7 @@ def test_a_line_that_may_be_cut_off_is_reported_and_not_retained(node, tmp_path)
         assert ("line 3: found '1' without a line end" in errors) == (last == 1013.5)
 
 
+@pytest.mark.extended
 def test_lines_wait_for_a_node_that_starts_late_or_restarts(node, tmp_path):
     with start("pub", "-l", "--no-sync", "--control", node.socket, cwd=tmp_path, stdin=subprocess.PIPE) as pub:
         print(1, file=pub.stdin, flush=True)
@@ -60,6 +62,7 @@ def test_lines_wait_for_a_node_that_starts_late_or_restarts(node, tmp_path):
     assert [record["event"] for record in node.kinds("published")] == [first, *later.split()]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("had_node", "words"), [(False, "before the node answered"), (True, "at line 2")])
 def test_a_stop_while_the_node_is_away_reports_the_dropped_lines(node, tmp_path, had_node, words):
     if had_node:
@@ -79,6 +82,7 @@ def test_a_stop_while_the_node_is_away_reports_the_dropped_lines(node, tmp_path,
     assert "lines that waited are dropped" in errors
 
 
+@pytest.mark.extended
 def test_without_reconnecting_the_pipe_ends_with_its_node(node, tmp_path):
     node.start()
     node.ready()
@@ -110,6 +114,7 @@ def test_an_option_that_no_line_can_have_is_refused_at_once(tmp_path, options):
     assert options.split()[0][2:].replace("-", "_") in done.stderr
 
 
+@pytest.mark.extended
 def test_each_option_reaches_the_subscriber(node, tmp_path):
     expected = {
         "-m hello": {"payload": b"hello", "retain": None},

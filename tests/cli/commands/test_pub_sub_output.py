@@ -53,6 +53,7 @@ def test_a_slow_reader_learns_how_many_events_it_missed(node):
     assert "all the same" in done.stdout, done.stdout + done.stderr
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", [["pub", "kind=a"], ["sub", "*"]], ids=" ".join)
 def test_a_full_disk_is_a_one_line_error(node, command):
     node.start()

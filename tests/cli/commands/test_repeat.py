@@ -76,6 +76,7 @@ def test_an_edited_trace_is_named_and_gives_other_numbers(repeat, tmp_path):
     assert "The study was made by Roamcast" in done.stdout
 
 
+@pytest.mark.extended
 def test_a_stored_run_that_fails_is_no_success(repeat):
     with patch("roamcast.experiments.studies.backends.execute_analysis", return_value={"failed": "broken"}):
         done = repeat()
@@ -103,6 +104,7 @@ def test_a_refusal_names_the_cause_and_writes_nothing(repeat, tmp_path, argument
     assert [path.name for path in tmp_path.iterdir()] == ["got"]
 
 
+@pytest.mark.extended
 def test_a_study_of_an_earlier_release_and_another_folder_are_refused(repeat, tmp_path):
     shutil.rmtree(tmp_path / "got/study-inputs")
     assert "Roamcast 0.5.0 and earlier did not keep them" in repeat().stderr

@@ -141,6 +141,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
             list(pcap.read(file))
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("small_disk", ["300k", "3m"], indirect=True)
 def test_on_a_full_disk_records_come_before_captures(tmp_path, small_disk):
@@ -222,6 +223,7 @@ def test_a_runs_name_is_never_a_path(name, folder):
 CHAIN = ROOT / "topologies" / "chain-5.toml"
 
 
+@pytest.mark.extended
 def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     brief, full, as_json = (
         here("run", CHAIN, "--measure", *more, cwd=tmp_path) for more in ([], ["--full"], ["--json"])
@@ -236,6 +238,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.extended
 def test_measure_shows_its_window_and_the_events_that_came_too_late(tmp_path):
     in_time = json.loads(here("run", CHAIN, "--measure", "--json", "--set=run.window=[10,12]", cwd=tmp_path).stdout)[
         "numbers"
@@ -262,6 +265,7 @@ def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):
     assert len(result.stdout.splitlines()) <= 20
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("command", ["check", "run --measure", "run --no-analysis"])
 def test_a_trace_is_summarized_once(tmp_path, command):
     (tmp_path / "two.movements").write_text("0 1 1 50 1 20\n0 5 5 50 5 30\n")
@@ -270,6 +274,7 @@ def test_a_trace_is_summarized_once(tmp_path, command):
     assert result.stdout.count(topologies.load(tmp_path / "s.toml").trace().summary(with_speed=False)) == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [["--measure"], pytest.param(["--out", "run"], marks=pytest.mark.expensive)])
 def test_a_violation_of_safety_fails_the_run(tmp_path, options):
     (tmp_path / "corrupt.toml").write_text(

@@ -10,6 +10,7 @@ def names(paths):
     return {path.relative_to(compiled.SOURCES).as_posix() for path in paths}
 
 
+@pytest.mark.extended
 def test_a_build_depends_on_its_modules_and_their_imports():
     imported = {
         "extensions/papers/experiments/thesis/underlay.py",

@@ -98,6 +98,7 @@ def test_events_align_where_no_datagram_was_recorded():
     assert max(field.errors(clocks).values()) < 0.005
 
 
+@pytest.mark.extended
 @given(
     st.dictionaries(
         st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # a node never has two incarnations at once

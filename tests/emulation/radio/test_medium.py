@@ -322,6 +322,7 @@ def test_more_power_strengthens_only_the_senders_own_frames():
     assert air.links() == {(1, 0)}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("standard", "microseconds"),  # DIFS, mean back-off, 1,064 bytes, SIFS, acknowledgement
     [

@@ -5,6 +5,7 @@ import pytest
 from tests.support.medium.ns3_reference import ROWS, flood, pairs
 
 
+@pytest.mark.expensive_after(10)
 @pytest.mark.parametrize(
     "row",
     [

@@ -66,6 +66,7 @@ def test_each_table_has_a_draw_of_its_own():
     assert first.hosts != second.hosts
 
 
+@pytest.mark.extended
 def test_a_run_and_its_plan_use_the_drawn_hosts():
     scenario = scenario_of([{"count": 2}], [{"count": 3}])
     drawn = members.draw(scenario.workload, HOSTS, scenario.run.seed)

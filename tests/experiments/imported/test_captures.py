@@ -71,6 +71,7 @@ def relayed(air):
     return air
 
 
+@pytest.mark.extended
 def test_one_clock_shows_the_addresses_and_only_the_last_hop_delivers(tmp_path):
     result = imported(tmp_path, captures=relayed(Air(snaps={"ben": 60})).write(tmp_path / "air"), clocks="shared")
     assert (result.numbers["delivered"], result.numbers["expected"]) == (17, 20)

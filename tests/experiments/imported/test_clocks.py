@@ -34,7 +34,7 @@ def outcomes_by_id(result):
     return {ids[row["event"]]: row for row in result.tables.read("outcomes").to_pylist()}
 
 
-@pytest.mark.seeds(1, extended=2, expensive=12)
+@pytest.mark.seeds(extended=2, expensive=12)
 def test_clocks_far_apart_change_no_result(seed, tmp_path):
     rng = random.Random(seed)
     zero = NOW * (seed % 2)  # dates, or the seconds since each host's boot

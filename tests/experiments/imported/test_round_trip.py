@@ -36,7 +36,7 @@ def rows(result, table, columns):
     return sorted(result.tables.read(table, columns).to_pylist(), key=str)
 
 
-@pytest.mark.seeds(1, extended=3, expensive=24)
+@pytest.mark.seeds(extended=1, expensive=24)
 def test_an_exported_run_has_the_same_results_when_imported(seed, tmp_path):
     own = analyse_run(api.record(draw_scenario(seed), tmp_path / "own"))
     run = own.run

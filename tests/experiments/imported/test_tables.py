@@ -41,6 +41,7 @@ def test_without_subscribers_there_are_latencies_and_no_ratio(tmp_path):
     assert "100.0" not in (tmp_path / "run/report.html").read_text().partition("<main")[2].partition("<script")[0]
 
 
+@pytest.mark.extended
 def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
     result = imported(tmp_path, subscriptions=WANTED, **LOGS)
     assert counts(result) == (3, 6)
@@ -81,6 +82,7 @@ def test_a_destination_makes_a_flow_which_numbers_its_own_messages(tmp_path):
     assert result.run.hosts == {0: "1", 1: "2", 2: "10"}
 
 
+@pytest.mark.extended
 def test_uptime_and_contacts_add_churn_and_the_bound(tmp_path):
     uptime = "host,down,up\nben,3.5,4.5\n"
     contacts = "0.5 CONN ann dee up\n0.5 CONN ben dee up\n5.5 CONN ann dee down\n7 CONN ben dee down\n"
@@ -119,6 +121,7 @@ def test_a_repeat_and_an_unwanted_reception_violate_safety(tmp_path):
     assert "1 receptions have no publication" in warnings(result)[0]
 
 
+@pytest.mark.extended
 def test_a_host_in_two_spellings_gets_a_warning(tmp_path):
     result = imported(
         tmp_path, publications=SENT, receptions=RECEIVED.replace("2.03,ben", "2.03,Ben"), subscribers=["ben"]

@@ -64,6 +64,7 @@ def test_it_writes_an_ordinary_study_with_the_same_verdicts(results, folder):
     assert 'id="budget"' in results.report.read_text()
 
 
+@pytest.mark.extended
 def test_the_report_has_the_ranking(results):
     page = results.report.read_text()
     table = page[page.index('id="findings"') :]
@@ -73,6 +74,7 @@ def test_the_report_has_the_ranking(results):
     assert "the largest cause of losses is detection" in page.removesuffix(table)
 
 
+@pytest.mark.extended
 def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, folder):
     (folder / "own.toml").write_text(
         'base = "relay.toml"\nseeds = "1-2"\n[[settings]]\nlabel = "mine"\n'
@@ -88,6 +90,7 @@ def test_the_command_reuses_the_runs_and_ranks_a_cost_from_the_lowest(results, f
     assert (folder / "studies/own/report.html").is_file()
 
 
+@pytest.mark.extended
 def test_time_ranks_the_variants_if_nothing_was_lost(folder):
     (folder / "tree.toml").write_text(
         'base = "relay.toml"\nnode.strategy = "subscription"\n[[settings]]\n[[settings]]\nnode.hello_interval = 2\n'
@@ -97,6 +100,7 @@ def test_time_ranks_the_variants_if_nothing_was_lost(folder):
     assert "the largest cause of delay" in str(results)
 
 
+@pytest.mark.extended
 def test_a_chosen_metric_ranks_although_the_report_does_not_test_it(folder):
     (folder / "calm.toml").write_text(
         'base = "relay.toml"\nfaults = []\n[[settings]]\n[[settings]]\nnode.olsr_link_reports = true\n'
@@ -107,6 +111,7 @@ def test_a_chosen_metric_ranks_although_the_report_does_not_test_it(folder):
     assert "ratio_all" in set(results.ranking.differences()["key"])
 
 
+@pytest.mark.extended
 def test_durable_subscriptions_are_tried_for_the_events_of_a_short_downtime(folder):
     (folder / "nap.toml").write_text(
         "run = { duration = 24, warm_up = 8, deadline = 10 }\nhosts.count = 2\n"
@@ -165,6 +170,7 @@ def test_a_remedy_scales_the_scenarios_own_value_and_a_switch_keeps_its_strategy
     assert found["no repair"] == {"repair": False, "strategy": "adaptive"}
 
 
+@pytest.mark.extended
 def test_every_remedy_suits_some_strategy():
     offered = set()
     suitable = set()

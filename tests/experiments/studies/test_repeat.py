@@ -33,6 +33,7 @@ def edit_marker(folder, edit):
     path.write_text(json.dumps(marker))
 
 
+@pytest.mark.extended
 def test_a_row_is_explained_with_its_own_times_and_simulated_once(folder):
     run = selected(folder)
     row = run.to_pandas("disruptions").query("outcome == 'handoff'").iloc[-1]
@@ -50,6 +51,7 @@ def test_a_row_is_explained_with_its_own_times_and_simulated_once(folder):
         assert before.to_json() == after.to_json()
 
 
+@pytest.mark.extended
 def test_changed_code_is_reported_and_so_are_changed_results(folder):
     edit_marker(folder, lambda marker: marker["sweep"].update(code="other"))
     same = here("explain", STUDY, "handoffs", *KEYS, cwd=folder)

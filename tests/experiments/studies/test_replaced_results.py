@@ -11,6 +11,7 @@ from tests.support.command import here
 from tests.support.inputs.study import STUDY, write_study
 
 
+@pytest.mark.extended
 def test_each_version_of_the_code_leaves_one_copy_also_if_its_sweep_resumes(tmp_path, monkeypatch):
     def sweep(code, ratio, interrupt=False):
         def run_all(run, pending, on_result, *_):

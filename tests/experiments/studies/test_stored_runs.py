@@ -68,6 +68,7 @@ def test_the_control_messages_include_all_that_the_analysis_attributes(is_client
     assert types_of(SimpleNamespace(is_client=is_client)).isdisjoint(ROUTINE_TYPES)
 
 
+@pytest.mark.extended
 def test_the_table_of_runs_is_derived_again_from_the_markers(tmp_path):
     write_study(tmp_path, ONE_RUN)
     out = tmp_path / "out"
@@ -107,6 +108,7 @@ def test_an_extension_that_is_cut_short_has_its_finished_runs_or_no_table(tmp_pa
         assert pd.read_parquet(folder / "tables/outcomes")["run_id"].nunique() == 3
 
 
+@pytest.mark.extended
 def test_a_run_that_is_committed_just_before_ctrl_c_is_in_the_table(tmp_path, monkeypatch):
     def store_and_interrupt(*arguments, **entries):
         store(*arguments, **entries)
@@ -121,6 +123,8 @@ def test_a_run_that_is_committed_just_before_ctrl_c_is_in_the_table(tmp_path, mo
     assert "it lacks 3 of its runs" in str(roamcast.load(tmp_path / "out"))
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("outcome", "is_valid"), [("complete", True), ("running", False), ("disk_full", False)])
 def test_a_run_that_did_not_end_cleanly_is_not_valid(tmp_path, outcome, is_valid):
     directory = runner.run(write_study(tmp_path).settings[0].scenario, tmp_path / "run")

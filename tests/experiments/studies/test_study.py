@@ -100,6 +100,7 @@ def test_a_run_made_by_a_worker_with_different_code_is_reported(tmp_path, monkey
     assert row.notes.startswith(study.OTHER_CODE)
 
 
+@pytest.mark.extended
 def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, monkeypatch):
     def work(run, pending, ended, *_):
         ended(pending[0], run(pending[0]))
@@ -113,6 +114,7 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
     assert len(study_table.read(tmp_path / "out").rows) == 1
 
 
+@pytest.mark.extended
 def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
     def work(run, pending, ended, *_):
         for given in pending:

@@ -64,6 +64,7 @@ def finished(params, **entries):
     return {"files": {f"_commits/{params['run_id']}.json": json.dumps(stored)}, **entries}
 
 
+@pytest.mark.extended
 def test_a_second_sweep_repeats_only_the_failed_runs_and_those_of_other_code(tmp_path, monkeypatch):
     def sweep(results):
         def run_all(run, pending, on_result, *_):

@@ -78,6 +78,7 @@ def test_collect_reports_the_skew_and_clips_to_the_scenario_duration(tmp_path, c
     assert next(r["t"] for r in records if r.get("event") == "0.100.30") == pytest.approx(20, abs=0.1)
 
 
+@pytest.mark.extended
 def test_two_merges_before_the_start_are_not_mistaken_for_duplicated_lines(tmp_path):
     def log(node):
         loaded = record(2, node, "schedule_loaded", start=10.0, duration=40.0, scenario_host=node)

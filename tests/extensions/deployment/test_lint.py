@@ -62,6 +62,7 @@ def set_up(node: int, **values) -> list[dict]:
     return [incarnation[0], record(0, node, "settings", shared=recorded), *incarnation[1:]]
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("first", "second", "output"),

@@ -51,6 +51,7 @@ def checksum_failures(path: Path) -> list[object]:
     return [one for incarnation in scan(path, 0).incarnations for one in incarnation.checksum_failures]
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
 @pytest.mark.parametrize("budget", [None, 200_000, 60_000])
 @pytest.mark.parametrize("crash", [False, True])
@@ -175,6 +176,7 @@ def test_collect_drops_and_counts_duplicated_lines(tmp_path, lines):
     assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
 
 
+@pytest.mark.expensive_after(10)
 @pytest.mark.extended_after(2)
 @pytest.mark.parametrize("tasks", [1, 5])
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)

@@ -71,6 +71,7 @@ def test_durable_subscribers_catch_up_after_a_reboot_as_on_the_walk(tmp_path):
     assert "durably" not in str(result.notes)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("clients", "catch_up"), [({}, False), ({0: "resuming-a", 1: "resuming-b"}, True)])
 def test_a_replay_is_durable_if_most_hosts_were_and_names_a_mixture(tmp_path, clients, catch_up):
     result = rebooting_walk(tmp_path, clients)
@@ -170,6 +171,7 @@ def test_a_walk_on_fading_radios_replays_in_mininet(tmp_path):
     assert replay["ratio"] == pytest.approx(walk["ratio"], abs=0.05)  # the weaker direction costs a little
 
 
+@pytest.mark.extended
 def test_a_walk_with_roaming_clients_has_their_handoffs_and_replays_without_a_device(tmp_path):
     contacts = ["0 2 0 40", "0 3 0 12", "2 3 9 25", "0 3 22 40", "2 4 6 20", "0 4 17 32"]  # host 1 stays at home
     (tmp_path / "a.contacts").write_text("\n".join([*contacts, "1 2 39.99 40"]))

@@ -39,6 +39,7 @@ def public():
         yield Path(folder)
 
 
+@pytest.mark.extended
 def test_a_private_folder_on_the_way_to_the_nodes_files_is_named(public):
     home = public / "pi"
     home.mkdir(0o700)

@@ -154,6 +154,7 @@ def test_one_of_two_equal_neighbors_relays_and_the_other_takes_over(faults, rela
     assert sent["STRATEGY_EVENT"] == {0: EVENTS, relay: EVENTS}
 
 
+@pytest.mark.extended
 @given(st.dictionaries(st.integers(1, 8), st.sets(st.integers(0, 20))))
 def test_relays_cover_all_two_hop_neighbors(neighbors):
     relays = select_relays(0, neighbors)

@@ -51,6 +51,7 @@ def test_each_flaw_has_a_default_and_an_option_that_gets_no_warning(tmp_path, op
         assert movement.assumptions or choice == "file"
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("option", "rows", "warnings", "choices"), FLAWS)
 def test_the_saved_scenario_replays_the_cleaned_movement(tmp_path, option, rows, warnings, choices):
     (tmp_path / "x.csv").write_text(table(rows))
@@ -169,6 +170,7 @@ def test_a_step_that_would_overflow_is_refused(tmp_path, step):
         mobility.read(tmp_path / "x.csv")
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("first", [0.1, 0.3, 19.7, 1_700_000_000.3])
 @pytest.mark.parametrize("by", ["time_zero", "start"])
 def test_a_shifted_trace_equals_one_that_begins_at_zero(tmp_path, first, by):

@@ -67,6 +67,7 @@ def test_bonnmotion_reads_back_exactly(tmp_path_factory, movement, name):
         assert (a.points == b.points).all()
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(80), deadline=None)
 @given(movements())
 def test_bonnmotion_keeps_absences(tmp_path_factory, movement):
@@ -76,6 +77,7 @@ def test_bonnmotion_keeps_absences(tmp_path_factory, movement):
     assert_same_movement(movement, back, 1e-6)
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(80), deadline=None)
 @given(movements(jumps=False, absence=False))
 def test_ns2_reads_back_within_rounding(tmp_path_factory, movement):

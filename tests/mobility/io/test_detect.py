@@ -193,6 +193,7 @@ def test_params_confirm_that_a_lookalike_is_bonnmotion(tmp_path, name):
     assert len(mobility.read(tmp_path / "x.movements")) == text.count("\n")
 
 
+@pytest.mark.extended
 def test_random_movements_without_params_are_read(tmp_path):
     """Short paths in whole numbers must not look like contacts by chance."""
     draw = np.random.default_rng(5)

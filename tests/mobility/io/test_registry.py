@@ -136,6 +136,7 @@ def test_hosts_that_wait_for_their_first_waypoint_still_exist_or_the_loss_is_sta
     assert all(trajectory.present(50.0) for trajectory in back.trajectories) == ("absences" not in lost)
 
 
+@pytest.mark.extended_after(25)
 @pytest.mark.parametrize("case", MOVEMENTS)
 @pytest.mark.parametrize("name", WRITTEN)
 def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
@@ -171,6 +172,7 @@ def test_heights_are_dropped_on_request_and_from_gps_logs(tmp_path, name):
     assert "heights ignored" in flat.assumptions
 
 
+@pytest.mark.extended_after(8)
 def test_the_format_is_recognized_or_suggested_without_a_file_ending(example, tmp_path):
     name = example.options["format"]
     path = tmp_path / "trace"
@@ -192,6 +194,7 @@ def test_compression_line_ends_and_a_byte_order_mark_change_nothing(example):
         assert example.unchanged(example.read(data))
 
 
+@pytest.mark.extended_after(2)
 def test_damage_is_refused_or_shows_in_the_summary(example):
     data = example.data
     cut = data[: len(data) * 2 // 3].rstrip()[:-1].rstrip()  # without a line end
@@ -199,7 +202,7 @@ def test_damage_is_refused_or_shows_in_the_summary(example):
         assert example.noticed(example.read(damaged)), damaged[-80:]
 
 
-@pytest.mark.extended_after(8)
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("name", [name for name in FORMATS if name not in ("parquet", "workbook")])
 def test_numbers_that_are_not_finite_are_never_used(tmp_path, name):
     example = Example(name, tmp_path)
@@ -225,6 +228,8 @@ def test_decompression_bombs_are_refused(example):
 WORDS = st.sampled_from([b"", b"nan", b"-1", b"0", b"1e308", b"1e-320", b"9" * 5000, b"\n", b'"', b"<", "²".encode()])
 
 
+@pytest.mark.extended_after(2)
+@pytest.mark.expensive_after(8)
 @settings(max_examples=examples(30), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 9999), st.integers(0, 9999), st.none() | WORDS | st.binary(max_size=4))))
 def test_fuzzed_files_give_a_movement_or_a_one_line_error(example, edits):
@@ -254,6 +259,7 @@ def test_options_of_other_formats_are_refused(example):
         mobility.read(example.path, name, **{option: value})
 
 
+@pytest.mark.extended_after(12)
 @pytest.mark.parametrize("path", FACTS)
 def test_real_files_match_their_expected_values(path):
     facts = FACTS[path]
@@ -287,6 +293,7 @@ def test_no_real_file_is_claimed_by_two_formats():
         assert len(sure) <= 1, path
 
 
+@pytest.mark.extended_after(30)
 @pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].capabilities.absences == "any"])
 @pytest.mark.parametrize("heights", [False, True])
 @pytest.mark.parametrize(

@@ -102,6 +102,7 @@ def test_without_bounce_hosts_cross_the_border_by_at_most_one_step():
     assert -1.5 * 2.5 <= to_border(path.points, (30, 20)).min() < -1
 
 
+@pytest.mark.extended
 def test_manhattan_starts_and_stays_in_the_steady_state():
     model = ManhattanGrid(
         area=AREA,
@@ -142,6 +143,7 @@ def host_statistics(movement, area):
     return speed.mean(axis=0), speed.std(axis=0), to_border(points, area).mean(axis=0), far.mean(axis=0)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "model", "mistakes"),
     [
@@ -176,6 +178,7 @@ def test_movement_statistics_match_bonnmotion(name, model, mistakes):
         assert (worst < LEVEL) == bool(mistake), mistake
 
 
+@pytest.mark.extended
 def test_random_direction_steady_state_matches_bonnmotion():
     ours, cold = (RandomDirection(area=AREA, speed=SPEED, ignore=t).movement(1000, 1, seed=1) for t in (3600, 0))
     theirs = bonnmotion("reference/direction800")
@@ -189,6 +192,7 @@ def pairs(**changes):
     return ReferencePointGroup(**given | changes)
 
 
+@pytest.mark.extended
 def test_group_steady_state_matches_bonnmotion():
     ours, other = (model.movement(800, 1, seed=1) for model in (pairs(), pairs(maxdist=10, pause=(0, 0), ignore=0)))
     theirs = bonnmotion("reference/rpgm800")
@@ -237,6 +241,7 @@ def test_adding_hosts_does_not_change_existing_paths(model):
     assert (model.movement(3, 99, 1).positions(99) == model.movement(7, 99, 1).positions(99)[:3]).all()
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("kind", MODELS.values())
 def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeypatch):
     monkeypatch.setattr("roamcast.mobility.models.model.MAX_STEPS", 5000)

@@ -62,6 +62,7 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
     assert not world.of_kind("event_dropped")
 
 
+@pytest.mark.expensive_after(5)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(1, 21))
 @pytest.mark.extended_after(2)
@@ -216,7 +217,7 @@ def expected_filters(world, subscribed, node, to):
     return minimal_cover(filters) if world.config.forwarding == "covering" else filters
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.expensive_after(2)
@@ -344,6 +345,7 @@ class MessageFuzzer:
         }[kind.kind]()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.expensive_after(1)
 def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healing(seed):

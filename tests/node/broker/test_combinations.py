@@ -77,6 +77,7 @@ class Ring(RadioWorld):
         ]
 
 
+@pytest.mark.expensive_after(9)
 @pytest.mark.parametrize("chosen", list(combinations()))
 def test_events_arrive_once_after_each_change_of_the_tree(chosen):
     world = Ring(chosen)
@@ -109,6 +110,7 @@ def forged(rng, tags, depth=0):
     )
 
 
+@pytest.mark.expensive_after(17)
 @pytest.mark.parametrize("chosen", list(combinations()))
 def test_forged_messages_crash_nothing_and_leased_routing_recovers(chosen):
     world = Ring(chosen)

@@ -91,6 +91,7 @@ def test_catch_up_does_not_take_a_filter_for_its_file(words, tmp_path):
     assert "name a file first" in result.stderr
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize(
     ("max_wait", "catch_up", "message"),
     [
@@ -124,6 +125,7 @@ def test_more_missed_events_than_the_queue_holds_reach_a_client_under_its_old_na
     assert second.name == first.name
 
 
+@pytest.mark.extended
 def test_an_event_comes_again_until_the_program_has_confirmed_it(node, tmp_path):
     def connect():
         return Client(node.socket, catch_up=tmp_path / "file")

@@ -84,6 +84,7 @@ def test_a_short_timeout_ends_the_wait_before_the_next_poll(node, pool):
         assert pool.submit(client.receive, 0.01).result(WAIT) is None
 
 
+@pytest.mark.extended
 def test_a_thread_sends_an_event_that_exceeds_the_sockets_buffer(node, pool):
     with Client(node.socket, 2 * WAIT) as client:
         assert pool.submit(client.publish, {"large": True}, LARGE).result(WAIT)

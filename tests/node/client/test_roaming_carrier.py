@@ -56,6 +56,7 @@ def cells(tmp_path):
                     host.process.communicate()
 
 
+@pytest.mark.extended
 @as_root
 def test_a_client_attaches_without_beacons_whenever_its_carrier_returns(cells):
     hosts, switch, device = cells
@@ -75,6 +76,7 @@ def test_a_client_attaches_without_beacons_whenever_its_carrier_returns(cells):
             assert until(lambda: subscriber.receive(0.5), "the event did not arrive").id == event
 
 
+@pytest.mark.extended
 @as_root
 def test_a_client_that_publishes_and_closes_at_once_delivers_its_event(cells):
     hosts, switch, device = cells

@@ -11,6 +11,7 @@ from tests.node.support.host.field_hosts import PATIENCE, as_root, hosts, joined
 __all__ = ["hosts", "three"]  # fixtures
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root

@@ -144,6 +144,7 @@ def some_constraint(rng: random.Random, name: str) -> Constraint:
     return Constraint(name, op, (rng.choice(usable),))
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(60))
 @given(
     st.integers(0, 2**32),

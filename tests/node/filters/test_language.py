@@ -198,6 +198,7 @@ def test_any_token_sequence_parses_or_raises_a_filter_error(tokens):
     assert parse(str(found)) == found
 
 
+@pytest.mark.extended
 @given(st.lists(st.one_of(constraints(), any_constraint), max_size=6).map(Filter))
 def test_a_filter_round_trips_through_text_wire_format_and_copying(f):
     assert parse(str(f)) == f

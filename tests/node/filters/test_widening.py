@@ -20,6 +20,7 @@ def size(subscription):
     return len(subscription.key)
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(500))
 @given(st.lists(filters(), max_size=12, unique=True), st.integers(0, 200), st.lists(attributes(), max_size=5))
 def test_the_result_fits_and_covers_each_filter(given_filters, limit, events):

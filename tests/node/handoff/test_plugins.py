@@ -67,6 +67,7 @@ def protocol(world, broker):
     return world.sim.brokers[broker].sessions.protocol
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("name", ["jedi", "beacons"])
 def test_a_copy_of_a_built_in_part_gives_the_same_run_and_the_same_tables(tmp_path, name):
@@ -79,6 +80,7 @@ def test_a_copy_of_a_built_in_part_gives_the_same_run_and_the_same_tables(tmp_pa
     assert "handoff" in expected[0]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("announce", [True, False])
 @pytest.mark.parametrize(
     "arrival",

@@ -261,13 +261,13 @@ def test_a_missing_file_and_invalid_flags(tmp_path):
         assert said.count("\n") == 1, said
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("line", "reported"), [
     ("hierarchical = true", 'node.hierarchical: has no effect without node.strategy = "leased" or "wrapped"'),
     ("hello_interval = 60", None),
     ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60',
          'node.merge_wait: has no effect without node.tree = "maodv"'),
 ])  # fmt: skip
-@pytest.mark.extended_after(1)
 def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "wlan9"\n[node]\n{line}\n')
     code, said = command("node", "--config", str(tmp_path / "node.toml"))
@@ -277,6 +277,8 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     assert [note.partition("roamcast: ")[2] for note in notes] == ([reported] if reported else [])
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(4)
 @pytest.mark.parametrize(
     ("text", "flags", "expected"),
     [
@@ -292,7 +294,6 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
         ("", ["--began", "0"], "--began 0: expected a Unix time within three years"),
     ],
 )
-@pytest.mark.extended_after(1)
 def test_conflicting_settings_are_refused(tmp_path, text, flags, expected):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n{text}')
     done = subprocess.run(

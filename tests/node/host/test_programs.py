@@ -23,6 +23,7 @@ from tests.support.command import here, start
 __all__ = ["node", "nodes"]  # fixtures
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("synced", [False, True])
 def test_confirmed_publications_survive_a_kill(node, synced):
     node.start()
@@ -189,6 +190,7 @@ with Client(sys.argv[1]) as client:
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "wait"),
     [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"), ("SIGINT", "for _ in client: pass")],
@@ -425,6 +427,7 @@ def test_sub_warns_of_an_unsatisfiable_filter(node):
     assert node.end() == 0
 
 
+@pytest.mark.extended
 def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(node, tmp_path):
     old = tmp_path / "1.journal.1"
     old.touch()

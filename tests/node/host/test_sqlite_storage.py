@@ -42,12 +42,14 @@ def read_after_a_restart(node, tmp_path):
         return list(iter(lambda: client.receive(PATIENCE).id, last)), gaps
 
 
+@pytest.mark.extended
 def test_acknowledged_events_survive_a_kill(node, tmp_path):
     sent = publish_for_an_absent_subscriber(node, tmp_path)
     node.end(signal.SIGKILL)
     assert read_after_a_restart(node, tmp_path) == (sent, [])
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize("offset", [0, 200, 1024, 8192])
 def test_a_damaged_database_is_set_aside_and_reported(node, tmp_path, offset):
@@ -174,6 +176,7 @@ def test_sqlite_is_set_to_sync_each_commit(tmp_path):
     assert trio.run(setting) == 2  # FULL
 
 
+@pytest.mark.extended
 def test_a_corrected_id_gets_its_log_back(nodes, tmp_path):
     node = nodes("1", 1)
     sent = publish_for_an_absent_subscriber(node, tmp_path)

@@ -19,6 +19,7 @@ runpy.run_module("roamcast.cli", run_name="__main__")
 """
 
 
+@pytest.mark.extended
 def test_a_node_without_keys_outlasts_a_reload(node):
     node.start()
     node.ready()
@@ -30,6 +31,7 @@ def test_a_node_without_keys_outlasts_a_reload(node):
     assert node.end() == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
     [

@@ -114,6 +114,7 @@ PATHS = {
 }
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("on", [False, True])
 @pytest.mark.parametrize("path", PATHS)
 def test_key_holder_cannot_forge_or_suppress_an_event(path, on):

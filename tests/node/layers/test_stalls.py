@@ -54,6 +54,7 @@ def count(sent, kind, since):
     return sum(at >= since and type(getattr(message, "message", message)) is kind for at, _, message in sent)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize(("source", "sink"), [(0, 2), (2, 0)])
 @pytest.mark.parametrize(("is_on", "shortest", "longest"), [(True, 0.0, 0.16), (False, 0.25, 1.0)])
@@ -69,6 +70,8 @@ def test_a_stream_resumes_soon_after_its_relay_has_crashed(seed, source, sink, i
     assert sorted(world.got(sink)) == sorted(world.published)
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("source", "sink"), [(0, DEVICE), (DEVICE, 0)])
 def test_a_device_with_a_stream_changes_its_broker_soon_each_time(source, sink):
     world = radio_world(3, devices=1)
@@ -162,6 +165,7 @@ def test_an_idle_link_costs_nothing(sent):
     assert counts[0] == counts[1]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("source", [0, 2])
 def test_streams_that_come_in_bursts_close_no_link_and_cause_few_probes(sent, source):
     world = ring()

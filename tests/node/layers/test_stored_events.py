@@ -27,10 +27,12 @@ def delivered(path, overrides=None):
     return numbers["delivered"], numbers["expected"]
 
 
+@pytest.mark.extended
 def test_a_host_gets_the_events_of_a_one_minute_outage():
     assert delivered("one-minute-outage.toml") == (13, 13)
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("carry", "count"), [("epidemic", 10), ("spray_and_wait", 10), ("none", 0)])
 def test_a_bus_carries_events_between_partitions(carry, count):
@@ -79,6 +81,7 @@ def test_a_late_subscriber_gets_the_retained_value(tree):
     assert not codes(topologies.load(SCENARIOS / "late-subscriber.toml", overrides))
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("later", "count"), [({}, 1), ({"clear": True}, 0), ({"lifetime": 5}, 0), ({"retain": "b"}, 2)]
 )

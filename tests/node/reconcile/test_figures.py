@@ -121,7 +121,7 @@ def history(protocol, seed):
     world.compare()
 
 
-@pytest.mark.seeds(60)
+@pytest.mark.seeds(11, extended=60)
 @pytest.mark.parametrize("protocol", FIGURES)
 def test_messages_equal_those_of_the_pseudocode(protocol, seed):
     history(protocol, seed)

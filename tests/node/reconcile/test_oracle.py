@@ -34,6 +34,8 @@ class Deferring(Strawman):
 PROTOCOLS = {**RECONCILERS, "deferring": Deferring}
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_tables_match_the_oracle(protocol, forwarding):

@@ -83,6 +83,7 @@ def test_step_8_announces_concurrent_subscriptions():
     assert [node for node, _ in world.records("path_done")] == [D]
 
 
+@pytest.mark.extended_after(34)
 @pytest.mark.parametrize("moment", range(24))
 @pytest.mark.parametrize("node", [E, F, D, G])
 def test_subscription_change_at_any_moment(node, moment):
@@ -254,6 +255,7 @@ def break_at(world, at, cut):
     return world.cut(*cut)
 
 
+@pytest.mark.extended_after(34)
 @pytest.mark.parametrize("cut", [(A, E), (E, F), (F, C), (C, D), (D, G), (G, B)])
 @pytest.mark.parametrize("at", [LINK / 2 + LINK * k for k in range(20)])
 def test_broken_path_leaves_correct_tables(cut, at):

@@ -52,6 +52,7 @@ def write(folder, body, base="Repair"):
     return folder / "mine.py"
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(("name", "built_in"), [("maodv", "nearest"), ("etx", "etx")])
 def test_a_copy_of_a_built_in_repair_gives_the_same_run_and_the_same_tables(tmp_path, name, built_in):
@@ -183,6 +184,7 @@ def test_the_tables_count_a_repairs_own_messages_by_their_purpose_and_its_switch
     assert lost.isdisjoint(result.tables.read("repairs")["link"].to_pylist())
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize(
     ("body", "error"),
     [

@@ -69,6 +69,7 @@ def records(values):
     return [record for record in world.records if record["kind"] != "traffic" or values["forwarding"] != "flooding"]
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
 def test_unused_keys_have_no_effect(chosen):
     values = asdict(NodeConfig(**LEASES | chosen))

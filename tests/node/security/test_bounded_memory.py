@@ -40,6 +40,8 @@ def assert_plateau_and_recovery(network, send):
     assert not network.delivery_errors()
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("secret", ["", SECRET], ids=["no key", "key holder"])
 @pytest.mark.parametrize("sender", [lambda n: Peer(100 + n, 1), partial(Peer, 99)], ids=["ids", "epochs"])
 def test_flood_from_fake_senders(sender, secret):

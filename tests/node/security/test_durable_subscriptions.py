@@ -11,7 +11,8 @@ from tests.node.security.network import RECOVERY_TIME, Network
 from tests.node.support.recovery.durable_world import chain
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("seed", range(12))
 def test_delivery_recovers_after_altered_heartbeats_requests_and_replies(monkeypatch, seed):
     rng = random.Random(seed)

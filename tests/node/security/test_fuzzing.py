@@ -14,6 +14,7 @@ RIVALS = "aodv", "olsr", "dsdv", "dsr", "gpsr", "odmrp"  # which most settings d
 GROUP_SIZE = 6  # settings that one run combines
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", [1, 5])
 @pytest.mark.parametrize("role", fuzzer.ROLES)
 @pytest.mark.expensive_after(1)

@@ -51,6 +51,7 @@ def test_cycle_from_forged_exchanges_is_removed():
     assert world.tree_links() == before
 
 
+@pytest.mark.extended
 def test_refused_colored_joins_leave_no_links():
     world = RadioWorld(2, tree="colored", strategy="colored", diameter=8)
     root = world.brokers[0]
@@ -111,6 +112,7 @@ def test_refused_join_opens_no_link():
     assert 9 not in world.brokers[1].tree.links
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("keyed", [False, True])
 @pytest.mark.parametrize(
     ("forged", "config"),

@@ -42,6 +42,7 @@ def test_other_users_cannot_open_the_socket(node):
     assert not node.socket.stat().st_mode & stat.S_IRWXO
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("line", BAD_REQUESTS.values(), ids=BAD_REQUESTS)
 def test_bad_request_gets_an_error_and_the_connection_survives(node, line):
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as replies:

@@ -35,6 +35,7 @@ def withhold(network, receiver, seconds):
     return missed
 
 
+@pytest.mark.extended_after(1)
 @either_receiver
 @pytest.mark.parametrize(
     ("key", "reason"), [(None, "unauthenticated"), (Key(9, bytes(32)), "key"), (WRONG_KEY, "forged")]
@@ -73,6 +74,7 @@ def test_altered_datagram_is_rejected(receiver):
         assert network.inject(receiver, datagram, source)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("restart", [(), (1,), (0, 1, 2, DEVICE)], ids=["no restart", "one restart", "all restart"])
 @pytest.mark.parametrize("delay", [0.0, 5.0, 40.0])
 def test_no_datagram_is_accepted_twice(delay, restart):
@@ -90,6 +92,7 @@ def test_no_datagram_is_accepted_twice(delay, restart):
     assert not network.delivery_errors()
 
 
+@pytest.mark.extended
 @either_receiver
 @pytest.mark.parametrize("phase", [0.0, 3.0, 8.0])
 def test_delayed_datagram_expires_within_35_s(receiver, phase):

@@ -168,6 +168,7 @@ def early_table_switch(attacker, step):
         attacker.spoof_in_channel(0, 1, wire.Switch(100 + 3 * step + tag))
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("secret", ["", SECRET], ids=["no key", "key holder"])
 @pytest.mark.parametrize(("steps", "idle"), [(1, True), (50, False)], ids=["once", "sustained"])
 @pytest.mark.parametrize(("attack_step", "settings"), ATTACKS)

@@ -114,7 +114,7 @@ def meet(seed):
 HISTORIES = {"walk": walk, "fail": fail, "meet": meet}
 
 
-@pytest.mark.seeds(12, expensive=72)
+@pytest.mark.seeds(1, extended=12, expensive=72)
 @pytest.mark.parametrize("kind", HISTORIES)
 def test_no_cycle_forms_and_the_tree_converges(kind, seed):
     HISTORIES[kind](seed)

@@ -39,6 +39,7 @@ def deliveries(path):
     return {(record["event"], record["node"]) for record in runs.of_kind(path, "delivered")}
 
 
+@pytest.mark.extended
 def test_a_run_delivers_the_same_with_advertisements_as_without(tmp_path):
     (tmp_path / "log.csv").write_text(LOG)
     scenario = runs.scenario_file(tmp_path, ON + "greetings = false\n" + WORKLOAD)

@@ -68,7 +68,7 @@ def expensive(*values):
     return pytest.param(*values, marks=pytest.mark.expensive)
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "node",
     [

@@ -52,6 +52,7 @@ def assert_no_key(data: bytes) -> None:
     assert not any(form in data for form in (PASSPHRASE.encode(), key, key.hex().encode()))
 
 
+@pytest.mark.extended
 def test_captures_contain_no_attribute_or_payload(folder):
     assert len(of_kind(folder / "private", "delivered")) == 4
     payload = content(folder / "plain/captures").partition(b"alice\x58\xc8")[2][:200]  # a CBOR string of 200 bytes

@@ -31,6 +31,7 @@ def receivers(records):
     return Counter(node for _, node, _ in records["delivered"])
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "settings",
     [

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from roamcast import topologies
 from tests.support.command import here
 from tests.support.inputs import scenarios
@@ -10,6 +12,7 @@ from tests.support.inputs.traces import (
 )
 
 
+@pytest.mark.extended
 def test_a_walk_with_two_phones_delivers_everything(tmp_path):
     result = here("run", write_walk(tmp_path), "--measure", "--json", cwd=tmp_path)
     assert result.returncode == 0

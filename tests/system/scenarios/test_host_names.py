@@ -23,6 +23,7 @@ filter = 'kind = "temp"'
 """
 
 
+@pytest.mark.extended
 @needs_netns
 @pytest.mark.real_time
 def test_real_nodes_with_odd_names_deliver(tmp_path):

@@ -32,7 +32,7 @@ def trace(presence: dict[int, list[float]], contacts: dict[tuple[int, int], list
     return "\n".join([*lines, ""])
 
 
-@pytest.mark.extended_after(27)
+@pytest.mark.extended_after(8)
 @pytest.mark.parametrize("seed", range(30))
 def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
     draw = random.Random(seed)

@@ -17,6 +17,7 @@ SHIPPED = [
 SMALL = [SCENARIOS / f"{name}.toml" for name in ("one-minute-outage", "base-station", "camera", "ferry")]
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("path", [*SHIPPED, *SMALL, pytest.param(None, id="walk")], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):

@@ -83,6 +83,7 @@ def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall
     assert len(found.run(2).got) == received
 
 
+@pytest.mark.extended
 def test_the_physical_bound_accounts_for_walls(example):
     def bound(height):
         values = {"mobility.positions": [[0, height], [70, height]], "workload.kinds": 2}

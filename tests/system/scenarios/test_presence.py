@@ -28,6 +28,7 @@ def clique_scenario(folder: Path, presence: list, **tables) -> topologies.Scenar
     return topologies.build({"run": run, "mobility": {"trace": "t.movements"}} | tables, folder / "s.toml")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
 def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     publish = [{"hosts": [0], "at": 0.9, "every": 1, "event": {"a": 1}}]  # by 25.9, devices have left host 2
@@ -77,6 +78,7 @@ def test_faults_combine_with_absence_and_the_run_can_be_repeated(tmp_path):
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("dimensions", "meet"), [(3, False), (2, True)])
 def test_presence_from_3d_gps_tracks_applies_to_the_run_its_rerun_and_its_map(tmp_path, dimensions, meet):
     point = '<trkpt lat="50.000{0:02}" lon="7"><ele>{1}</ele><time>2024-01-01T00:00:{0:02}Z</time></trkpt>'

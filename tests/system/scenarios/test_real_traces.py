@@ -114,7 +114,8 @@ def smallest() -> dict[str, str]:
     return {mobility.format_of(TRACES / name): name for name in reversed(names)}
 
 
-@pytest.mark.extended_after(4)
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(
     "format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, *MADE_UP, "graph", "links")]
 )
@@ -143,6 +144,7 @@ def test_a_made_up_file_where_none_can_be_written(tmp_path, format):
     replay(path, {}, tmp_path)
 
 
+@pytest.mark.expensive_after(11)
 @pytest.mark.extended
 @pytest.mark.parametrize("name", traces(TRACES))
 def test_every_file(tmp_path, name):

@@ -34,7 +34,8 @@ def test_a_setting_that_must_be_equal_gives_one_error(tmp_path):
     assert shown.returncode == 2
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize(
     "keys",
     [

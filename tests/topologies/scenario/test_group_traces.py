@@ -29,6 +29,7 @@ def load(tmp_path):
     return load
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("others", "names"),
     [

@@ -66,6 +66,7 @@ def outcome(path) -> list[str]:
     return []
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("heading", TABLES)
 def test_any_value_at_any_key(tmp_path, heading):

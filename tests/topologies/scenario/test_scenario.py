@@ -266,6 +266,7 @@ def tables(draw):
     }
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(80), deadline=None)
 @given(tables())
 def test_written_toml_loads_to_an_equal_scenario(tmp_path_factory, table):

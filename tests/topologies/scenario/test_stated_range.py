@@ -27,6 +27,7 @@ def radio_warnings(scenario):
     return [warning.code for warning in runner.warnings(scenario) if warning.key == "radio.data_rate"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("radio", "finding"),
     [

@@ -173,6 +173,7 @@ def test_an_error_in_the_base_names_the_base(tmp_path):
         load(tmp_path, 'seeds = "1"\n[grid]\nradio.loss = [0]', 'base = "broken.toml"\n')
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("name", sorted(path.name for path in (FOLDER / "studies").glob("*.toml")))
 def test_shipped_studies_load_and_are_listed(name):
     assert study.load(FOLDER / "studies" / name).runs > 1

@@ -65,6 +65,7 @@ def test_the_command_writes_into_the_studys_folder(results, tmp_path):
     assert {path.suffix for path in tmp_path.glob("figure-ratio.*")} == {".svg", ".pdf", ".png", ".csv"}
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "options, message",
     [

@@ -7,6 +7,7 @@ import re
 from dataclasses import replace
 
 import pandas as pd
+import pytest
 
 from roamcast.analysis import Results
 from roamcast.analysis.comparison.relevant_metrics import MAIN_METRICS
@@ -30,6 +31,7 @@ def figures(page):
     return {name: pd.read_csv(io.StringIO(json.loads(text))) for name, text in found}
 
 
+@pytest.mark.extended
 def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp_path):
     study([20.0, 60.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html", ["mind the gap"])
     page = (tmp_path / "report.html").read_text()
@@ -45,6 +47,7 @@ def test_the_report_opens_with_the_metrics_of_its_keys_against_the_swept_key(tmp
     assert "<td>5.0\u00a0%<" in page
 
 
+@pytest.mark.extended
 def test_conclusions_stand_as_text_above_the_results(tmp_path):
     comparison = replace(study([20.0], ["timed", "path"]).compare(), conclusions=["Try <path>.", "Then measure."])
     comparison.save(tmp_path / "report.html")
@@ -73,6 +76,7 @@ def test_the_results_at_the_top_have_the_verdicts_of_the_comparison(tmp_path, mo
     assert re.search(r"path +89.8 \(\+9.8 \[.*?\]\) \?", results.compare().brief())
 
 
+@pytest.mark.extended
 def test_the_results_have_a_row_for_each_setting_and_each_trend(tmp_path):
     study([20.0, 50.0, math.inf], ["timed", "path"]).write_report(tmp_path / "report.html")
     page = (tmp_path / "report.html").read_text()
@@ -81,6 +85,7 @@ def test_the_results_have_a_row_for_each_setting_and_each_trend(tmp_path):
     assert "trend, mean uptime (s) 20 to no churn: path" in page
 
 
+@pytest.mark.extended
 def test_twelve_lines_are_divided_between_two_figures(tmp_path):
     study([20.0, 60.0], [f"p{number}" for number in range(12)]).write_report(tmp_path / "report.html")
     drawn = figures((tmp_path / "report.html").read_text())

@@ -17,6 +17,7 @@ from tests.support import runs
 from tests.support.plans import chain_plan
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("name", ["rwp50-ped", "park-12", "split-and-merge", "minute-apart"])
 @given(times=st.lists(st.floats(0.0, 120.0), min_size=1, max_size=12))
 def test_positions_follow_the_trace_however_late_the_update(name, times):

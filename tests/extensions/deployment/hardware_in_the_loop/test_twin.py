@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from tests.support import roaming_device, runs
 from tests.support.command import here
 
@@ -15,6 +17,7 @@ def simulate(folder, name, *options):
     return result.stderr
 
 
+@pytest.mark.extended
 def test_the_twin_roams_and_crashes_and_the_user_is_told_that_it_is_simulated(tmp_path):
     roaming_device.write(tmp_path)
     assert "host 3 is simulated" in simulate(tmp_path, "walk")

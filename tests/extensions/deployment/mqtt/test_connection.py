@@ -208,6 +208,7 @@ async def test_a_flush_ends_with_the_connection():
         assert "TLS" not in str(broker.connection._closed_error())
 
 
+@pytest.mark.extended
 @trio_test()
 async def test_an_unanswered_request_is_repeated_and_at_last_given_up(monkeypatch):
     monkeypatch.setattr("roamcast.extensions.deployment.mqtt.connection.REPEAT_INTERVAL", 0.05)

@@ -107,6 +107,7 @@ def share_a_server(sites, delay, is_announced=True):
     return at_server
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("retain", [False, True])
 @pytest.mark.parametrize(("delay", "most_copies"), [(0.1, 1), (3, 3)])
 @trio_test(virtual_time=True)
@@ -159,6 +160,7 @@ async def test_a_client_that_polls_between_two_brokers_with_uplinks_loses_nothin
     assert (len(b.seen()), b.notices()) == (2 * NOTICE_LAPS, [])
 
 
+@pytest.mark.extended
 @trio_test(virtual_time=True)
 async def test_two_sites_may_send_the_same_messages():
     async with mesh() as sites:

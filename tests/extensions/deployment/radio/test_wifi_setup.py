@@ -273,6 +273,7 @@ def test_a_dry_run_only_prints(radio_command):
     assert not [line for line in done.asked if "set" in line or "join" in line or line.startswith("ip")]
 
 
+@pytest.mark.extended
 @pytest.mark.skipif(os.geteuid() != 0, reason="setting up a radio needs root")
 def test_joining_times_out(radio_command, tmp_path):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5", path=str(tmp_path))

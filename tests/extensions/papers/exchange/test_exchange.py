@@ -84,6 +84,7 @@ def test_message_counts():
     ]
 
 
+@pytest.mark.extended
 def test_a_stronger_order_makes_events_wait_longer():
     waited = []
     for order in ("none", "fifo", "causal"):
@@ -179,6 +180,7 @@ def test_the_tree_may_refuse(node, method):
 
 
 # ---- failures, which the thesis excludes
+@pytest.mark.extended_after(11)
 @pytest.mark.parametrize("number", range(45))
 def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     """Channels are FIFO, so later exchange messages on that link are dropped too. The channel itself does not fail."""

@@ -146,6 +146,7 @@ def test_a_channel_counts_its_retransmissions():
 
 
 # ---- the exchange ---------------------------------------------------------------------------------------------
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("spare", [(0, 2), (1, 3), (0, 5)], ids=str)
 def test_a_fading_link_is_exchanged_without_loss(spare):
     world = chain_with_spares(6, spare, order="fifo")

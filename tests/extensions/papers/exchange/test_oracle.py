@@ -6,6 +6,7 @@ from roamcast.node.core.routing_core import RECOVERIES
 from tests.node.support.overlay.exchange_histories import sweep
 
 
+@pytest.mark.extended
 def test_events_arrive_once_and_in_order():
     counts = sweep(range(54))
     assert counts["done"] > 100
@@ -14,7 +15,7 @@ def test_events_arrive_once_and_in_order():
     assert counts["queued"] > 100
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
 @pytest.mark.parametrize("faults", ["links", "brokers"])
 def test_faults_lose_no_event_and_leave_no_state(faults):
     counts = sweep(range(18), faults)
@@ -39,6 +40,7 @@ def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery):
     assert sweep(range(HISTORIES), recovery=recovery, gossip_interval=FAST_GOSSIP)["done"] > HISTORIES
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("recovery", sorted(RECOVERIES))
 @pytest.mark.expensive_after(1)
 def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery):
@@ -48,12 +50,13 @@ def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery):
     assert counts["event_recovered"]
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(3)
 @pytest.mark.parametrize("flush", ["broadcast", "piggyback", "path"])
 @pytest.mark.parametrize(
     ("reconcile", "evidence"),
     [("notified", "unsubscriptions_processed"), ("informed", "link_activated"), ("path", "path_done")],
 )
-@pytest.mark.extended_after(1)
 def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush):
     counts = sweep(range(HISTORIES), "repairs", reconcile=reconcile, flush=flush)
     assert counts["done"] > HISTORIES

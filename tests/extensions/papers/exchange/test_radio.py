@@ -15,6 +15,7 @@ NODES = 5
 EVENTS = 150
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("forwarding", "recovery"),

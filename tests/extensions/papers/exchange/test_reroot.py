@@ -80,6 +80,7 @@ def outcomes(history, seeds):
     return found
 
 
+@pytest.mark.extended
 def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
     found = outcomes(fault_free, range(4))
     assert found["done"] > 20

@@ -58,6 +58,7 @@ def test_a_logarithmic_axis_has_ticks_only_at_the_measured_values_and_labels_wit
     assert "1,000" in tick_labels(axes.yaxis)
 
 
+@pytest.mark.extended
 def test_a_figure_is_written_as_svg_and_png_with_its_data(tmp_path):
     drawing = plots.draw(CHART, [CURVE], tmp_path)
     assert ">Cost and size</text>" in drawing.read_text()

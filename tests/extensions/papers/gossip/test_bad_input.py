@@ -235,6 +235,7 @@ FLOODS = {
 }
 
 
+@pytest.mark.expensive_after(5)
 @pytest.mark.parametrize("recovery", ["push", "combined"])
 @pytest.mark.parametrize("flood", FLOODS)
 @pytest.mark.extended

@@ -107,6 +107,7 @@ def test_the_set_of_patterns_is_bounded(monkeypatch):
     assert [record["name"] for record in world.of_kind("limit_reached")] == ["covered_patterns"]
 
 
+@pytest.mark.extended
 @PULLS
 @pytest.mark.expensive_after(1)
 def test_random_histories_deliver_every_lost_event_once(recovery):

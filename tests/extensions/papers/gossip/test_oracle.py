@@ -44,6 +44,7 @@ def check_steps(
     return world
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("retransmission", [True, False])
 @pytest.mark.parametrize("recovery", ALGORITHMS)
 def test_lost_events_are_delivered_exactly_once(recovery, retransmission):
@@ -99,7 +100,8 @@ def partitioned(recovery: str, exclusive: int = 0, make=Broker, **config) -> Rec
     return world
 
 
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("recovery", ALGORITHMS)
 def test_partitions_exchange_their_missed_events(recovery):
     assert len(partitioned("none").missing()) == 60

@@ -226,6 +226,7 @@ def check_exchanges(metric, drop, seed):
     return len(network.steps)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("metric, drop", VARIANTS)
 def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop):
     assert sum(check_exchanges(metric, drop, seed) for seed in range(4)) > 8

@@ -141,8 +141,8 @@ class DenseLine(RadioWorld):
             self.run(0.1)
 
 
+@pytest.mark.seeds(extended=1)
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-@pytest.mark.seeds(1)
 @pytest.mark.extended_after(1)
 def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
     world = DenseLine(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())

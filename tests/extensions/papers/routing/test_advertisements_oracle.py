@@ -34,7 +34,7 @@ def check(forwarding, seed):
         run(histories.smaller(history, partial(fails, reconciler=reconciler)), reconciler)
 
 
+@pytest.mark.seeds(2, extended=8, expensive=40)
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@pytest.mark.seeds(8, expensive=40)
 def test_both_tables_match_the_oracle(forwarding, seed):
     check(forwarding, seed)

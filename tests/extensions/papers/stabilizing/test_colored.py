@@ -456,6 +456,7 @@ def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
     assert "IN_COLOR" not in {row["type"] for one in world.of_kind("traffic") for row in one["sent"]}
 
 
+@pytest.mark.extended
 def test_over_radio_brokers_join_again_after_a_break_a_restart_of_the_root_and_corruption():
     world = Ring()
     world.unlink(0, world.root_path(3)[-2])

@@ -75,6 +75,7 @@ def exchange(seed, order):
     return load.result()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("order", KEPT)
 @pytest.mark.parametrize("count", [3, pytest.param(14, marks=pytest.mark.expensive)])
 def test_exchanges_keep_exactly_once_delivery_and_order(order, count):

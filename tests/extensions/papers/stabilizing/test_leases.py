@@ -304,8 +304,8 @@ def test_without_faults_changes_do_not_wait_for_lease_expiry(forwarding, variant
         world.assert_correct_for(2 * world.rng.random())
 
 
+@pytest.mark.seeds(6, extended=20, expensive=100)
 @each_algorithm
-@pytest.mark.seeds(20, expensive=100)
 def test_any_damage_heals_within_the_bound(forwarding, variant, seed):
     lease_oracle.history(seed, forwarding=forwarding, variant=variant)
 

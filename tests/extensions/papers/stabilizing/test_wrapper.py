@@ -211,6 +211,7 @@ def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
 TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0, 1]]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("shape", SHAPES, ids=str)
 @pytest.mark.parametrize(
     "forwarding",

@@ -59,6 +59,7 @@ def test_a_journal_replays_the_reports(tmp_path):
     assert any(record["name"] == "link_breaks" and record["amount"] for record in replayed)
 
 
+@pytest.mark.extended
 def test_a_still_chain_needs_almost_no_routing_packets():
     measured = numbers("aodv-chain")
     assert (measured["ratio"], measured["routing_load"] <= 0.05) == (1, True)
@@ -74,5 +75,6 @@ def test_the_blacklist_avoids_a_one_way_link():
     assert (measured["delivered"], measured["expected"]) == (61, 61)
 
 
+@pytest.mark.extended
 def test_a_source_loses_no_event_after_its_restart():
     assert numbers("aodv-restart")["ratio_to_bound"] == 1

@@ -95,6 +95,7 @@ EXPORTED = [
 ]
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("name", EXPORTED)
 def test_a_bonnmotion_export_is_the_same_movement_with_a_border(name):
     ns2 = next((TRACES / "ns2").glob(f"bm_{name}.ns_movements*"))

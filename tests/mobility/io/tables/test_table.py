@@ -45,6 +45,7 @@ ROWS = st.lists(
 )
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(600))
 @given(
     rows=ROWS,

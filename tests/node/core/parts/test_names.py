@@ -24,6 +24,7 @@ def subclass(folder, key, name, part, entry=""):
     return folder / "mine.py"
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("key", "name", "part"),

@@ -195,6 +195,7 @@ def test_a_flood_of_filters_is_bounded():
     assert len(world.kinds("limit_reached")) == 1
 
 
+@pytest.mark.extended
 def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     world, fake = world_with_fake_device(client_buffer=8192)
     fake.attach(filters=['kind = "a"'])

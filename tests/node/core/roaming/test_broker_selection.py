@@ -21,6 +21,7 @@ def test_a_device_moves_to_a_better_broker():
     assert last_record(world, "device_detached", reason="better_broker")["announced"]
 
 
+@pytest.mark.extended
 def test_no_flapping_between_lossy_brokers():
     """A device spends ten minutes between two brokers, each with 30 % beacon loss."""
     world = World(2, end=700.0, delay=0.0)

@@ -17,6 +17,8 @@ def mesh_world(strategy, **config):
     return world
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(3)
 @each_strategy
 @pytest.mark.parametrize("then", ["returns", "returns late", "is cut off"])
 def test_a_device_gets_the_events_of_each_restart_of_its_only_broker(strategy, then):
@@ -38,6 +40,7 @@ def test_a_device_gets_the_events_of_each_restart_of_its_only_broker(strategy, t
         assert sorted(world.got(DEVICE)) == events
 
 
+@pytest.mark.extended
 @each_strategy
 @pytest.mark.parametrize(("new", "has_subscriber"), [(1, False), (1, True), (3, False)])
 def test_devices_get_the_events_of_their_crashed_broker_at_another_one(strategy, new, has_subscriber):

@@ -94,6 +94,7 @@ def test_backfill_brings_the_events_of_each_restart_of_the_only_broker(config):
     assert len(world.kinds("duplicate")) <= 13  # only those from shortly before each crash
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("new", "publisher"), [(1, 3), (3, 1), (2, 2)])
 def test_a_device_neither_waits_for_its_crashed_broker_nor_misses_events(new, publisher):
     """Under (3, 1), STOP is already on its way when a relay loses the link to the crashed broker."""

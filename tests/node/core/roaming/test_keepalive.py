@@ -65,6 +65,7 @@ def test_retries_are_bounded(monkeypatch):
     assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("loss", [0.1, 0.3, 0.5])
 def test_a_device_stays_despite_lost_replies(loss):
     """A device spends ten minutes in range of a single broker."""

@@ -173,12 +173,14 @@ SETTINGS = settings(
 )
 
 
+@pytest.mark.extended
 @given(walks, st.integers(0, 3))
 @SETTINGS
 def test_a_walking_device_loses_nothing(history, seed):
     assert violations(play(history, seed), whole_tree=True) == []
 
 
+@pytest.mark.extended
 @given(histories, st.integers(0, 3))
 @SETTINGS
 def test_crashes_and_partitions_lose_only_buffered_events(history, seed):
@@ -273,6 +275,7 @@ TO_AND_FRO = [
 ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("mutate", MUTANTS)
 @pytest.mark.expensive_after(1)
 def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):

@@ -164,6 +164,7 @@ def test_a_flapping_carrier_is_rate_limited():
 
 
 # ---- crowds
+@pytest.mark.extended
 @with_and_without_a_key
 def test_a_crowd_whose_broker_crashes_shares_a_few_solicitations(config):
     world = crowd_at_one_broker(4, **config)
@@ -176,6 +177,7 @@ def test_a_crowd_whose_broker_crashes_shares_a_few_solicitations(config):
     assert 1 <= sent_by_all(world, "AVAILABLE") - answers <= 30
 
 
+@pytest.mark.extended
 @with_and_without_a_key
 def test_a_crowd_without_any_broker_soon_asks_hardly_more_often_than_one_device(config):
     world = crowd_at_one_broker(1, **config)

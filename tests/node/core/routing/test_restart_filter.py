@@ -148,7 +148,7 @@ def test_the_disk_holds_a_bounded_number_of_references_and_is_rarely_written(mon
     assert world.disks[0].tables[DELIVERED] == rows
 
 
-@pytest.mark.extended_after(3)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("strategy", "is_device", "how", "down", "keeps_disk"),
     [

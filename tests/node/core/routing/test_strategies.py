@@ -95,6 +95,7 @@ def test_hierarchical_subscriptions_follow_a_new_root():
     assert path_of(world, 1, {"x": 0})[1] == [0]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "simple", "merging"])
 @settings(max_examples=examples(60), deadline=None)
 @given(histories.wide)

@@ -19,9 +19,9 @@ from tests.node.support.reconcile.tree_world import RECONCILERS
 FLUSHES = ("broadcast", "piggyback", "path")
 
 
+@pytest.mark.seeds(1, extended=3, expensive=25)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-@pytest.mark.seeds(3, expensive=25)
 def test_subscribers_stay_reachable_at_every_step(protocol, forwarding, seed):
     exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3])
 

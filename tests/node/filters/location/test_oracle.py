@@ -146,6 +146,7 @@ def check_tables(seeds) -> int:
     return deliveries
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("seeds", [range(8), range(8, 100)])
 def test_location_tables(seeds):

@@ -72,6 +72,7 @@ def test_rotated_records_are_read_back_unchanged(tmp_path):
     assert [json.loads(line) for line in lines(path)] == reported
 
 
+@pytest.mark.extended
 def test_old_records_are_deleted_but_state_is_kept(tmp_path):
     path = tmp_path / "3.jsonl"
     reported = write_many_records(path)

@@ -12,6 +12,7 @@ def apart(nodes, subscribers, carry="epidemic", **config):
     return world
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("carry", ["epidemic", "spray_and_wait"])
 @pytest.mark.parametrize(
     "config",

@@ -38,6 +38,7 @@ def meet(world):
     world.run(CATCH_UP_TIME)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("has_met", [True, False])
 @pytest.mark.parametrize("successor", [WIDER, OTHER, None])
 @pytest.mark.parametrize("restarts", [False, True])

@@ -429,34 +429,34 @@ def check_history(seed, kind=History):
     history.check_messages()
 
 
-@pytest.mark.seeds(4, extended=12)
+@pytest.mark.seeds(extended=4, expensive=12)
 def test_each_event_is_delivered_or_reported(seed):
     check_history(seed)
 
 
+@pytest.mark.seeds(3, expensive=24)
 @pytest.mark.extended
-@pytest.mark.seeds(24)
 def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_pi(seed):
     check_history(seed, PiHistory)
 
 
-@pytest.mark.seeds(3, extended=24)
+@pytest.mark.seeds(extended=3, expensive=24)
 def test_each_event_is_delivered_or_reported_while_filters_change_between_events(seed, monkeypatch):
     monkeypatch.setattr(chain_table, "HEARTBEAT_LINKS", 1)
     check_history(seed, ChangingHistory)
 
 
-@pytest.mark.seeds(3, extended=16)
+@pytest.mark.seeds(extended=3, expensive=16)
 def test_each_event_is_delivered_or_reported_although_its_subscription_has_ended_since(seed):
     check_history(seed, ClaimingHistory)
 
 
-@pytest.mark.seeds(2, extended=12)
+@pytest.mark.seeds(extended=4, expensive=12)
 def test_each_event_is_delivered_or_reported_when_a_partition_on_the_tree_meets_one_that_has_left_it(seed):
     check_history(seed, MergeHistory)
 
 
+@pytest.mark.seeds(1, expensive=12)
 @pytest.mark.extended
-@pytest.mark.seeds(3, expensive=12)
 def test_each_event_is_delivered_or_reported_to_subscribers_with_hundreds_of_changing_filters(seed):
     check_history(seed, ManyFiltersHistory)

@@ -52,6 +52,7 @@ def test_an_absent_device_gets_its_events_at_any_other_broker(world, broker):
     assert finish(world) == list(world.published)
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize("broker", [1, 3])
 def test_an_adopted_session_is_found_after_its_broker_has_restarted(world, broker):

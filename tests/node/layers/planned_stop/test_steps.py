@@ -15,8 +15,9 @@ def check_drain(world, stops=1):
     assert len({tree.leader for tree in world.trees().values()}) == 1
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize(("side", "seed"), [(3, 1), *((5, seed) for seed in range(5))])
-@pytest.mark.extended_after(1)
 def test_stopping_an_inner_broker_of_a_grid_loses_no_event(side, seed):
     world = StopWorld(grid(side), seed)
     world.stop_under_traffic(world.random.choice(world.inner_hosts()))
@@ -24,6 +25,7 @@ def test_stopping_an_inner_broker_of_a_grid_loses_no_event(side, seed):
     assert world.records["exchange_started"]
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("positions", [grid(4), grid(5, spacing=10), ring(24)], ids=["grid", "cell", "ring"])
 def test_stopping_the_leader_loses_no_event(positions):

@@ -73,6 +73,7 @@ def test_links_that_keep_breaking_end_the_tree_unless_they_are_few(links, expect
     assert causes(network) == expected
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("has_breaks", "is_loaded", "expected"), [(True, True, {"breaks"}), (True, False, set()), (False, True, set())]

@@ -308,7 +308,7 @@ def check_that_all_arrives(network):
     assert set(network.modes()) == {"b"}
 
 
-@pytest.mark.seeds(3, expensive=100)
+@pytest.mark.seeds(1, extended=3, expensive=100)
 def test_random_histories_across_the_change_deliver_each_event_once_and_only_to_subscribers(seed):
     rng = random.Random(seed)
     hosts = range(5)

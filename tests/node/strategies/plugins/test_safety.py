@@ -87,7 +87,8 @@ def history(strategy, seed):
     return sum(host != event[0] for host, event in delivered)
 
 
-@pytest.mark.extended_after(3)
+@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(4)
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_random_histories(strategy):
     assert sum(history(strategy, seed) for seed in range(4)) > 20

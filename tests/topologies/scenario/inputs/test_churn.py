@@ -47,6 +47,7 @@ def test_a_stay_below_the_time_resolution_does_not_start_the_host():
     assert churn([], Movement(["a"], [Trajectory([0], [[0, 0]], [3, 3 + 1e-9])], 10)).never_up() == [0]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("first", "last", "faults"),
     [

@@ -35,6 +35,8 @@ def moments(scenario):
     return scenario.downtime(), [row.time for row in scenario.logged_publications()], links
 
 
+@pytest.mark.extended
+@pytest.mark.expensive_after(4)
 @pytest.mark.parametrize(
     ("walk", "first", "second"),
     [
@@ -96,6 +98,7 @@ def test_a_table_in_local_time_is_not_moved_into_the_run(load, day, name, text, 
         load(DATES, **{name: text.format(day)})
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("walk", [NIGHT, ("23:58:00", "00:08:00")])
 @pytest.mark.parametrize("step", [1, -1])
 def test_a_host_may_have_rows_only_after_midnight(load, tmp_path, walk, step):
@@ -109,12 +112,14 @@ def test_a_host_may_have_rows_only_after_midnight(load, tmp_path, walk, step):
     assert moments(topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")) == moments(scenario)
 
 
+@pytest.mark.extended
 def test_beside_a_long_day_the_morning_does_not_follow_the_evening(load, tmp_path):
     scenario = load(("05:00:00", "23:30:00"), churn="node,down,up\nann,23:00:00,23:10:00\nben,05:01:00,05:02:00")
     assert (scenario.downtime(), "guessed-reading" in codes(scenario)) == ({1: [(60, 120)]}, False)
     assert topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml").downtime() == {1: [(60, 120)]}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("start", [time(9), "9:00:00", "09:00"])
 def test_each_table_may_start_at_a_time_of_day(load, tmp_path, start):
     scenario = load(

@@ -81,6 +81,7 @@ def service():
         service.process.communicate()
 
 
+@pytest.mark.extended
 def test_each_incarnation_makes_its_own_calls_and_only_a_stop_is_recorded(service):
     service.start(1, 0, 3)
     wait_for(lambda: len(service.records("published")) == 2)
@@ -96,6 +97,7 @@ def test_each_incarnation_makes_its_own_calls_and_only_a_stop_is_recorded(servic
     assert len(service.records("subscribed")) == 2
 
 
+@pytest.mark.extended
 def test_a_frozen_node_that_crashes_keeps_its_records(service):
     for epoch in (1, 2):
         service.start(epoch, 0, 0)
@@ -110,6 +112,7 @@ def test_a_frozen_node_that_crashes_keeps_its_records(service):
         assert sum(row["datagrams"] for record in service.records("traffic") for row in record["dropped"]) == epoch
 
 
+@pytest.mark.extended
 def test_a_node_that_is_killed_ends_the_service_with_the_cause(service):
     service.start(1, 0, 2)
     wait_for(lambda: service.records("published"))

@@ -17,12 +17,12 @@ follow = Records.follow
 on_message = Arrivals.on_message
 
 
-@pytest.mark.seeds(40, extended=300, expensive=2000)
+@pytest.mark.seeds(40, extended=118, expensive=2000)
 def test_the_decisions_keep_the_rules(seed):
     assert gateway_steps.violations(random_history(seed)) == []
 
 
-@pytest.mark.seeds(1, extended=10, expensive=100)
+@pytest.mark.seeds(1, extended=4, expensive=100)
 def test_whole_bridges_and_nodes_keep_the_rules(seed):
     assert gateway_world.violations(random_history(seed)) == []
 

@@ -354,6 +354,7 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
     assert not firsts & {wire.Challenge, wire.Reply}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
 @pytest.mark.expensive_after(1)
 def test_verification_survives_loss_and_slow_beacons(more):

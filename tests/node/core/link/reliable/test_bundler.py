@@ -29,6 +29,7 @@ def test_links_share_one_broadcast_unless_unicasts_are_much_faster(config, datag
     assert [leaf.received[link] for leaf, link in zip(leaves, links)] == [[event(n)] for n in range(3)]
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(40))
 @given(seed=st.integers(0, 10**6), count=st.sampled_from([1, 3, 20]), period=st.sampled_from([0.1, 0.7, 1000.0]))
 def test_everything_arrives_once_and_in_order_while_the_mode_changes(seed, count, period):

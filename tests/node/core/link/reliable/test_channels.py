@@ -36,6 +36,7 @@ def datagrams_with(host: Host, kind: type) -> list:
 COUNT = 120  # events per end
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(60), deadline=None)
 @given(
     seed=st.integers(0, 10**6),
@@ -243,6 +244,7 @@ def test_a_third_party_changes_nothing():
     assert numbers(b, link) == [0]
 
 
+@pytest.mark.extended
 def test_resets_are_rate_limited_with_bounded_state():
     air = Air()
     a, b = Host(air, 1), Host(air, 2)

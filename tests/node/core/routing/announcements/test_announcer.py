@@ -127,6 +127,7 @@ def restrict(monkeypatch, budget=None, **entries):
         monkeypatch.setattr(capacity, name, getattr(capacity, name)._replace(entries=limit))
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("limit", [4, 4096])
 @pytest.mark.parametrize("ads", [False, True])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
@@ -139,6 +140,7 @@ def test_deferred_work_loses_no_event_and_converges_to_the_oracle(forwarding, ad
         history(seed, forwarding, ads, limit, snapshots=seed >= 8, may_wait=True)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
 @pytest.mark.expensive_after(1)
 def test_reconcilers_converge_to_the_oracle_with_a_small_budget(reconcile, monkeypatch):
@@ -147,6 +149,7 @@ def test_reconcilers_converge_to_the_oracle_with_a_small_budget(reconcile, monke
         histories.run(histories.drawn(Random(seed)), RECONCILERS[reconcile], "covering")
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("limit", ["LINK_FILTERS", "ANNOUNCED_FILTERS", "TABLE_FILTERS"])
 @pytest.mark.parametrize(("forwarding", "variant"), lease_oracle.ALGORITHMS[1:])
 def test_leases_lose_no_event_at_a_limit(forwarding, variant, limit, monkeypatch):
@@ -169,6 +172,7 @@ def limits_reached(world):
     return {record["name"] for record in world.of_kind("limit_reached")}
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
 @pytest.mark.parametrize(

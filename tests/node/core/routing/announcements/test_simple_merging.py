@@ -79,9 +79,9 @@ def test_tables_match_the_oracle(protocol, forwarding, seed, monkeypatch):
     histories.run(history, RECONCILERS[protocol], forwarding, events=seed % 5 == 0)
 
 
+@pytest.mark.extended
 @BOTH
 @PROTOCOLS
-@pytest.mark.extended_after(2)
 def test_no_event_is_lost_during_a_repair(protocol, forwarding):
     for seed in range(4):
         exchange(RECONCILERS[protocol], seed, forwarding, publish=True)

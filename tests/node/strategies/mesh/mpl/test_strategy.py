@@ -63,6 +63,7 @@ def cell(hosts, extra=0, **config):
     return Network(hosts + extra, *combinations(range(hosts), 2), **config)
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("size", [0, 1120, 3000, 20_000])
 @pytest.mark.parametrize("config", [{}, SIGNED, {"backfill_window": 0.0}], ids=["open", "signed", "no backfill"])
 def test_all_events_cross_a_lossy_chain(size, config):
