@@ -53,7 +53,11 @@ def test_without_positions_it_is_the_host_with_the_most_contact(tmp_path):
 
 @pytest.mark.parametrize(
     ("overrides", "error"),
-    [({"node.central_broker": "f"}, "not a host"), ({"node.central_broker": "c", "workload.roam": ["c"]}, "roaming")],
+    [
+        ({"node.central_broker": "f"}, "not a host"),
+        ({"node.central_broker": 5}, "from 0 to 4"),
+        ({"node.central_broker": "c", "workload.roam": ["c"]}, "roaming"),
+    ],
 )
 def test_an_impossible_place_is_refused(tmp_path, overrides, error):
     with pytest.raises(topologies.ScenarioError, match=f"node.central_broker: .*{error}"):

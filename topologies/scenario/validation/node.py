@@ -6,6 +6,7 @@ from typing import Any
 from roamcast.node.schema import config, stabilization
 from roamcast.topologies.scenario.errors import Finding, show
 from roamcast.topologies.scenario.scenario import Scenario
+from roamcast.topologies.scenario.validation.hosts import check_id
 
 _RATES = ("base_rate", "data_rate")
 # Besides the keys marked `shared`: those that neighbors or the analysis assume, or that stand for several others.
@@ -31,8 +32,9 @@ def check(scenario: Scenario) -> Iterator[Finding]:
 
 
 def check_central_broker(scenario: Scenario) -> Iterator[Finding]:
-    """Refuse a roaming client as the central broker."""
+    """Check that the central broker is one of the scenario's brokers."""
     node = scenario.node
+    yield from check_id("node.central_broker", node.central_broker, len(scenario.names))
     if node.central_broker in scenario.workload.roam:
         found = f"{scenario.naming.describe(node.central_broker)}, which is a roaming client"
         yield "node.central_broker", found, "choose a host that is not in workload.roam, or leave the key out"
