@@ -11,7 +11,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.repair.etx import EtxRepair
 from roamcast.node.schema import config
 from roamcast.node.schema.plugins import PluginError
-from roamcast.node.strategies.strategy import MeshStrategy
+from roamcast.node.strategies.strategy import MeshStrategy, UnicastStrategy
 from roamcast.testing import Network
 from tests.support import command, pages
 
@@ -37,6 +37,11 @@ class Hoard(MeshStrategy):
     def on_event(self, event, sender, header):
         if "fail" in event.attributes:
             raise KeyError("mine")
+
+
+class Direct(UnicastStrategy):
+    def on_packet(self, packet, sender, header):
+        self.send_packet(packet.destination, packet)
 
 
 def declared(key, cls, **fields):
@@ -117,12 +122,33 @@ def test_several_parts_on_a_host_are_told_apart_by_their_keys():
             network.counter("x")
 
 
+def test_one_to_one_routing_serves_a_roaming_client_and_the_brokers_whatever_their_ids():
+    with Network(declared("strategy", Direct), [(0, 0), (50, 0), (100, 0)], roam=[0]) as network:
+        network.subscribe(0, "to = 0")
+        network.subscribe(2, "kind = 'news'")
+        network.run(10)
+        events = [{"to": 0}, {"kind": "news"}]
+        for event in events:
+            network.publish(1, event)
+        network.run(5)
+        assert network.delivered(0) + network.delivered(2) == events
+
+
+@pytest.mark.parametrize("host", [-1, 4])
+def test_an_id_without_a_host_is_refused(host):
+    with Network(REPAIR, SQUARE) as network:
+        for call in (network.crash, network.delivered, network.part, lambda host: network.cut(0, host)):
+            with pytest.raises(ValueError, match=f"found host {host}; expected an id from 0 to 3"):
+                call(host)
+
+
 @pytest.mark.parametrize(
     ("parts", "node", "error", "message"),
     [
         (REPAIR, {"weight": 2}, ValueError, "unknown key 'weight'"),
         (REPAIR, {"hello_interval": -1.0}, ValueError, "node.hello_interval: found -1"),
         (REPAIR, {"parameters": {"wait": 1}}, ValueError, "an unknown parameter"),
+        (REPAIR, {"central_broker": 4}, ValueError, r"node.central_broker: found 4; expected one of \[0, 1, 2, 3\]"),
         ({"repair": {}}, {}, PluginError, "found 'repair' in PARTS"),
     ],
 )

@@ -29,7 +29,8 @@ _WORLD = -1  # the `node` of the world's records
 class Network:
     """A few simulated hosts with real nodes, which stand still until the test moves them. Use it in a `with` block.
 
-    Time passes only in `run`. An exception in a part arrives there unchanged.
+    Time passes only in `run`. An exception in a part arrives there unchanged. Under one-to-one routing, the first
+    broker is the central one, and with roaming clients flows pass it too. A wrong id of a host raises ValueError.
 
     Args:
         parts: A plug-in's `PARTS`. A part is selected if it is the only one under its key; otherwise name it in `node`.
@@ -81,30 +82,30 @@ class Network:
 
     def cut(self, a: int, b: int) -> None:
         """Block all frames between two hosts."""
-        self._simulation.medium.neighborhood.cut(a, b)
+        self._simulation.medium.neighborhood.cut(self._known(a), self._known(b))
 
     def restore(self, a: int, b: int) -> None:
         """End a `cut`."""
-        self._simulation.medium.neighborhood.restore(a, b)
+        self._simulation.medium.neighborhood.restore(self._known(a), self._known(b))
 
     def move(self, host: int, x: float, y: float) -> None:
         """Put a host at another position (m) at once."""
-        self._positions[host] = x, y
+        self._positions[self._known(host)] = x, y
         self._simulation.follow(self._movement())
         if (node := self._simulation.brokers[host]) is not None:
             self._tell_position(host, node)
 
     def crash(self, host: int) -> None:
         """Stop a host without a word to its neighbors."""
-        self._simulation.crash(host)
+        self._simulation.crash(self._known(host))
 
     def start(self, host: int) -> None:
         """Start a host again, with new parts. Its program subscribes again."""
-        self._simulation.start(host)
+        self._simulation.start(self._known(host))
 
     def set_battery(self, host: int, joules: float, share: float) -> None:
         """Set what the host's parts read from `battery_status`. This battery does not drain."""
-        self._batteries[host] = BatteryStatus(joules, share)
+        self._batteries[self._known(host)] = BatteryStatus(joules, share)
 
     def subscribe(self, host: int, filter: str) -> None:
         """Subscribe the host's program to a filter. Raises FilterError."""
@@ -141,7 +142,7 @@ class Network:
 
     def delivered(self, host: int) -> list[dict[str, Any]]:
         """Return the attributes of the events that the host's program has received, in their order."""
-        return list(self._delivered[host])
+        return list(self._delivered[self._known(host)])
 
     def counter(self, name: str, host: int | None = None) -> float:
         """Return the sum of a part's counter at one host, or at all. Raises ValueError if no part has that counter."""
@@ -181,7 +182,11 @@ class Network:
     def _settings(self) -> NodeConfig:
         values: dict[str, Any] = {key: next(iter(table)) for key, table in self._parts.items() if len(table) == 1}
         values |= {"base_rate": self._radio.base_rate, "data_rate": self._radio.data_rate}
+        brokers = [host for host in range(len(self._positions)) if host not in self._roam]
+        values |= {"central_broker": min(brokers, default=-1), "direct_flows": not self._roam}
         values |= {"force_beacons": bool(self._roam), **self._node}
+        if brokers and values["central_broker"] not in brokers:
+            raise ValueError(f"node.central_broker: found {values['central_broker']!r}; expected one of {brokers}")
         for name in values.keys() - {*config.keys(), "parameters"}:
             raise ValueError(f"node: found the unknown key {name!r}; a plug-in's own keys go into a dict `parameters`")
         settings = NodeConfig(**config.implied_defaults(values, config.TREE_STUDY_KEYS) | values)
@@ -203,8 +208,13 @@ class Network:
         if not node.config.features().isdisjoint({"positions", "locations"}):
             node.set_position(Position(*self._positions[host][:2]))
 
+    def _known(self, host: int) -> int:
+        if host not in range(len(self._positions)):
+            raise ValueError(f"found host {host!r}; expected an id from 0 to {len(self._positions) - 1}")
+        return host
+
     def _running(self, host: int) -> Any:
-        if (node := self._simulation.brokers[host]) is None:
+        if (node := self._simulation.brokers[self._known(host)]) is None:
             raise ValueError(f"host {host} is down; call start({host}) first")
         return node
 
