@@ -22,6 +22,7 @@ REASONS = {
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
     "node_down": "the host holding the event went down, or the next host on its route was down",
+    "central_broker": "one-to-one routing passes the event through a central broker, which was down",
     "withheld": "the subscriber's node had a copy, and dated it before the subscription or the node's restart",
     "late": "delivered after the deadline",
     "handoff": "a roaming client had no broker, or moved too soon",
@@ -43,6 +44,7 @@ CAUSES = {
     "congestion": "the channel or a queue was full",
     "radio": "frames were lost, or had to be repeated",
     "carrying": "a usable path opened only after the publication, and nobody brought the event over it",
+    "central_broker": "the central broker of one-to-one routing was down",
     "unknown": "the records do not show what the protocol was doing",
 }
 SEEN_FROM_OUTSIDE = (OUT_OF_RANGE, SUBSCRIBER_DOWN, "carrying")  # These need no record of the protocol's steps.
@@ -52,6 +54,7 @@ CAUSE_OF_REASON = {
     SUBSCRIBER_DOWN: SUBSCRIBER_DOWN,
     "no_end_to_end_path": "carrying",
     "withheld": "return",
+    "central_broker": "central_broker",
     **dict.fromkeys(("link_broke", "node_down"), "detection"),
     **dict.fromkeys(("tree_repair", "separate_trees"), "search"),
     **dict.fromkeys(("stale_route", "not_forwarded", "selfish", "corrupted", "rejected"), "routes"),

@@ -58,6 +58,7 @@ NEXT_HOST_DOWN = "node_down", "the next host on its way was down"
 SUBSCRIBER_AWAY = SUBSCRIBER_DOWN, "the subscriber's host was down when it was published"
 SUBSCRIBER_FELL = SUBSCRIBER_DOWN, "the subscriber's host went down before it came"
 NOT_LISTENING = "separate_trees", "the next host had not yet joined its neighbors, who had left the tree"
+CENTRAL_BROKER_DOWN = "central_broker", "the central broker was down"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
@@ -206,6 +207,10 @@ class LossClassifier:
             return "partitioned", "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
+        if self._lacked_central_broker(
+            client[0], self._event.published, self._deadline
+        ):  # A late copy changes nothing.
+            return CENTRAL_BROKER_DOWN
         if deliveries := self._event.deliveries.get(client):
             if self._evidence.middleware:
                 return "late", REASONS["late"]
@@ -415,8 +420,8 @@ class LossClassifier:
         if central is None or event.destination == host:
             return None
         if central not in self._trace.seen:
-            if not self._was_up(central, event.published, event.published):
-                return ("node_down", "the central broker was down"), NO_HOP
+            if self._lacked_central_broker(host, event.published):
+                return CENTRAL_BROKER_DOWN, NO_HOP
             (reason, _), hop = self._mesh.cause(central)
             return (reason, "it never reached the central broker"), hop
         if broker != central and broker in event.nodes("event_sent"):
@@ -425,6 +430,13 @@ class LossClassifier:
                 "its host only relayed it, and got no copy from the central broker",
             ), NO_HOP
         return None
+
+    def _lacked_central_broker(self, host: int, *times: float) -> bool:
+        """Return whether the event's way to a host led through a central broker that was down at all these times."""
+        central = self._evidence.central_broker
+        if central is None or host in (self._event.destination, self._event.source):
+            return False
+        return not any(self._was_up(central, t, t) for t in times)
 
     def _was_alone_on_tree(self, host: int) -> bool:
         """A node of the default strategy starts on a tree of its own, and takes no broadcast until it has left that."""

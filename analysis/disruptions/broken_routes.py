@@ -33,7 +33,7 @@ MAX_SUSPECTS = 100  # breaks that are tested for one pair
 # A lost route can have these reasons. A pair that was held up has none.
 _SYMPTOMS = {
     *(None, "link_broke", "node_down", "not_forwarded", "stale_route", "tree_repair", "separate_trees"),
-    *("late", "handoff", "withheld", "unknown"),
+    *("late", "central_broker", "handoff", "withheld", "unknown"),
 }
 _TIME = attrgetter("t")
 

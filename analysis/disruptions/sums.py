@@ -64,7 +64,7 @@ def budget(waits: pd.DataFrame, radio_known: bool, has_nodes: bool, keeps_tree: 
     table = costs(waits, "cause").reindex(list(CAUSES), fill_value=0).astype(float)
     table.loc[list(hidden)] = np.nan
     if not keeps_tree:  # The records then show where an event was lost, but not what a delayed one waited for.
-        delays = ["detection", "search", "routes", "radio"], ["delayed_pairs", "delay_seconds"]
+        delays = ["detection", "search", "routes", "radio", "central_broker"], ["delayed_pairs", "delay_seconds"]
         for cells in (delays, (["search"], COUNTS)):
             table.loc[cells] = table.loc[cells].replace(0, np.nan)
     return table.reset_index(names="part")

@@ -26,6 +26,7 @@ _PHRASES = {
     "congestion": ("to congestion", "less traffic"),
     "radio": ("to the radio's lost frames", "retransmission or recovery"),
     "carrying": ("because nobody carried them to a later contact", "hosts that carry events"),
+    "central_broker": ("while the central broker was down", "a central broker that stays up, or a strategy with none"),
     "unknown": ("for a cause that the records do not show", "another strategy or other timers"),
 }
 

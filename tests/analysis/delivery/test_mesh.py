@@ -48,7 +48,7 @@ def test_loss_causes(tmp_path, positions, node, tables, reason, hops):
 @pytest.mark.parametrize(
     ("fault", "reason", "detail"),
     [
-        ({"at": 5.9, "action": "crash", "host": 1}, "node_down", "the central broker was down"),
+        ({"at": 5.9, "action": "crash", "host": 1}, "central_broker", "the central broker was down"),
         ({"at": 5.9, "action": "cut", "link": [2, 1]}, "link_broke", "it never reached the central broker"),
     ],
 )

@@ -354,6 +354,14 @@ def one_way(times: int) -> Table:
     return scenario(times, [[0, 0], [200, 0]], published, [1], hosts={"0": {"range": 250}})
 
 
+def central_broker_down(times: int) -> Table:
+    """The publisher and the subscriber remain neighbors."""
+    faults = [{"at": t, "action": "crash", "host": 2, "duration": 9} for t in injection_times(times)]
+    published = [burst(t + 0.1, t + 0.6) for t in injection_times(times)]
+    result = scenario(times, ROW[:3], published, [1], faults)
+    return result | {"node": {"strategy": "aodv", "central_broker": 2, "central_retries": 0}}
+
+
 def undisturbed(times: int) -> Table:
     return scenario(times, ROW[:3], [burst(t, t + 0.5) for t in injection_times(times)], [2])
 
@@ -383,6 +391,7 @@ INJECTIONS = {
     "bad broadcasts": Injection("radio", bad_broadcasts, "faded before host", real_detail="broadcast in range of"),
     "next down": Injection("node_down", next_down, "the next host on its way was down"),
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
+    "central broker": Injection("central_broker", central_broker_down, "the central broker was down", real=False),
     "late backfill": Injection("late", late_backfill, "by a backfill"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
     "client between": Injection("partitioned", client_between, "a roaming client as a relay"),
