@@ -22,6 +22,7 @@ BACKLOG = 6  # such events, which take several contacts
 SLOW_RATE = 100e3  # bit/s
 SLOW_CONTACT = 6.0  # s, which on such links allow for a few round trips over three hops
 RECOVERY_TIME = 90.0  # s in a connected network
+JAMMED_RECOVERY_TIME = 180.0  # s, where most long frames collide
 IDLE_CONTACTS = 5  # in a row that may bring no progress
 ABSENCE = 5.1, 6.0  # s between two contacts, which outlast a clean stop and the loss of a neighbor
 # Ages tell two writes apart that lie this many seconds apart, and also a write from a boot.
@@ -105,7 +106,8 @@ class History:
     # ---- steps
     def publish(self, host):
         for _ in range(self.rng.choice([1, 1, 2, 6])):
-            size = self.rng.choices([0, 200, 3000, 3000 if self.is_slow else LARGE], [18, 9, 2, 1])[0]
+            weights = [18, 9, 12 if self.is_jammed else 2, 1]  # Only long frames jam a channel.
+            size = self.rng.choices([0, 200, 3000, 3000 if self.is_slow else LARGE], weights)[0]
             self.net.publish(host, size=size, is_wanted=self.rng.random() < 0.8)
 
     def write(self, host):
@@ -184,7 +186,8 @@ class History:
         self.note("connect")
         net.set_links(self.row)
         net.start()
-        net.run_until(lambda: not self.missing_events() and not self.wrong_values(), RECOVERY_TIME)
+        allowed = JAMMED_RECOVERY_TIME if self.is_jammed else RECOVERY_TIME
+        net.run_until(lambda: not self.missing_events() and not self.wrong_values(), allowed)
         self.check(self.missing_events)
         self.check(self.disorder)
         self.check(self.wrong_values)
