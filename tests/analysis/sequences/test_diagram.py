@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pytest
 
+from roamcast.analysis.definitions.reasons import HELD_UP
 from roamcast.analysis.io.run import read
 from roamcast.analysis.io.warehouse import run_tables
 from roamcast.analysis.pipeline.driver import analyse_run
@@ -17,6 +18,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.worlds.sim.world import EPOCH
 from roamcast.node import wire
+from roamcast.node.wire.events import id_text
 from tests.analysis.support import diagrams
 from tests.analysis.support.simulated import (
     BREAK,
@@ -126,7 +128,9 @@ def test_a_handoff_has_the_messages_of_the_capture(tmp_path):
     types = {sent.type for sent in expected}
     assert {"STALLED", "ALIVE", "ATTACH", "SUB", "STOP", "UNSUB", "HANDED", "HAND_OUT"} <= types
     assert diagram.hosts == [0, 1, 2, 3]
-    assert not pairs(path, diagram)  # The event that was handed out came too soon to be held up.
+    handed_out = [(sent.t, message.event) for sent, message in messages if sent in expected and sent.type == "HAND_OUT"]
+    held_up = [id_text(event) for t, event in handed_out if t - event.published > HELD_UP]
+    assert [pair["event"] for pair in pairs(path, diagram)] == held_up
 
 
 @pytest.mark.extended
