@@ -119,6 +119,11 @@ class Database:
             self._is_urgent = True
             self._schedule(max(self._last_commit + MIN_INTERVAL - self._env.now(), 0.0))
 
+    def commit_now(self) -> None:
+        """Commit at once, or after the commit in progress."""
+        self.commit_soon()
+        self.when_committed(lambda error: None)
+
     def when_committed(self, done: Committed) -> None:
         """Call `done` once the changes before the last `commit_soon` are on disk, or with the error."""
         if self.error is not None:

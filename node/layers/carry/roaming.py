@@ -1,16 +1,20 @@
 """A roaming client's retained values. It orders them as a broker does, so that they stay in order across brokers.
 
 The client sees only the values that match its filters, so those that it holds may be outdated. A new subscriber
-therefore gets its values from the broker, which sends them at each WANT.
+therefore gets its values from the broker, which sends them at each WANT. Only owed values come from here, since a
+broker may lack them.
 
 A value is *owed* to the brokers if the client has written it, or has preferred it to a broker's. It is offered, as in
 contacts.py, until a broker declines it. The broker answers only when its values are on its disk.
 """
 
+from functools import partial
+
 from roamcast.node import wire
 from roamcast.node.core.base.event_cache import CachedEvent, EventCache
 from roamcast.node.core.base.layer import Layer
 from roamcast.node.core.roaming.node import BaseRoamingNode
+from roamcast.node.filters import Filter
 from roamcast.node.layers.carry.offers import BATCH_BYTES, BATCH_EVENTS, make_offer
 from roamcast.node.layers.carry.persistence import SavedReplicas
 from roamcast.node.layers.carry.retained import RetainedValues
@@ -100,6 +104,18 @@ class RoamingValues(Layer):
 
     def detached(self, client: str) -> None:
         self._values.remove_client(client)
+
+    def subscribed(self, hop: str, filters: list[Filter], resumes: bool) -> None:
+        """Deliver the matching owed values, after the client's request has been answered."""
+        if self._owed:
+            self._env.call_later(0.0, partial(self._deliver_owed, hop, filters))
+
+    def _deliver_owed(self, client: str, filters: list[Filter]) -> None:
+        for entry in self._values.matching(filters):
+            if entry in self._owed and client in self._node.clients.subscribers(
+                entry.event.attributes, self._env.now()
+            ):
+                self._node.deliver(client, untagged(entry.event), entry.published_at, overtaken=False)
 
     # ---- offers
     def admitted(self, absence: float) -> None:

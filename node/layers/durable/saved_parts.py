@@ -63,7 +63,7 @@ class SavedParts:
         if evicted := self._starts.put(publisher, _Start(after, data)):
             self._delete(evicted[0])
         self._database.put(PARTS, Row(_key(publisher, offset), 0.0, _POSITION.pack(*after) + data[offset:]))
-        self._database.commit_soon()
+        self._database.commit_now()  # a whole contact can be shorter than the interval between commits
 
     def discard(self, publisher: NodeId, after: LogPosition) -> None:
         """Forget the event that follows a position, because it is complete or its parts do not fit together."""

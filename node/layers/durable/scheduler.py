@@ -74,12 +74,12 @@ class _Transfer:
     is_probe: bool = False  # only the next heartbeat repeats the request
     has_backlog: bool = False
     is_free: bool = False  # the latest request has not waited for the budget
-    had_route: bool = False  # at the latest request
     failures: int = 0
     batches: int = 0  # that have advanced the stream
     max_bytes: int = MIN_BATCH_BYTES
     round_trip: float = 0.0  # of the latest reply
     requests: BoundedDict[int, Request] = field(default_factory=lambda: BoundedDict(OPEN_REQUESTS))  # by number
+    routed: set[int] = field(default_factory=set)  # the open requests that did not wait for a route
 
     def timeout(self) -> float:
         """Return how long the next request waits for its reply."""
@@ -89,7 +89,7 @@ class _Transfer:
     def expects_reply(self, now: float) -> bool:
         """Return whether a request has left so lately that its reply may be on its way."""
         patience = max(self.round_trip, TARGET_ROUND_TRIP)
-        return self.had_route and any(now - request.sent_at < patience for request in self.requests.values())
+        return any(number in self.routed and now - one.sent_at < patience for number, one in self.requests.items())
 
     def keeps_turn(self) -> bool:
         """Return whether the next request goes before those of other streams."""
@@ -184,12 +184,14 @@ class FetchScheduler:
         now = self._env.now()
         request = transfer.requests[reply.request]
         round_trip = now - request.sent_at
-        transfer.round_trip = round_trip if transfer.had_route else 0.0  # the wait for a route is no sign of congestion
+        # The wait for a route is no sign of congestion.
+        transfer.round_trip = round_trip if reply.request in transfer.routed else 0.0
         if (request.message.position is None or reply.needs_deadline) and round_trip > request.timeout:
             # On the request's arrival, the subscriptions may have been older than the request said. The reply could
             # then skip events.
             return
         transfer.requests.clear()
+        transfer.routed.clear()
         self._charge(stream, transfer, self._budget.load.unicast_airtime(len(wire.encode_message(reply))))
         self._free_at = now + clamp(transfer.round_trip, MIN_PAUSE, MAX_PAUSE)
         if transfer.round_trip > TARGET_ROUND_TRIP:
@@ -252,6 +254,7 @@ class FetchScheduler:
         delay = transfer.timeout()
         request = stream.request(self._local, number, transfer.max_bytes, delay, has_room=not is_free)
         transfer.requests.put(number, request)
+        transfer.routed.intersection_update(transfer.requests)
         transfer.due_at = now + delay * self._env.random.uniform(0.75, 1.0)
         transfer.failures += 1
         if transfer.is_probe:
@@ -260,7 +263,7 @@ class FetchScheduler:
             load = self._budget.load
             airtime = stream.hops * (request_airtime(load, request.message) + load.unicast_airtime(MESSAGE_BYTES))
             self._budget.charge_speculative(airtime * self._subscriber_count())
-        transfer.had_route = self._send(request.message._replace(is_retry=is_retry))
-        if transfer.had_route:
+        if self._send(request.message._replace(is_retry=is_retry)):
             self._charge(stream, transfer, request_airtime(self._budget.load, request.message))
             self._free_at = now + TURN_TIME
+            transfer.routed.add(number)

@@ -116,3 +116,18 @@ def test_events_that_take_several_wakings_arrive_and_leave_no_parts_behind():
     assert wakings > 3
     net.run(6)
     assert net.sim.disks[1].tables[PARTS] == []
+
+
+def test_a_power_cut_keeps_the_parts_that_have_just_arrived():
+    net = FaultNetwork(2)
+    net.set_links([(0, 1)])
+    net.start()
+    net.subscribe(1)
+    net.run(6)
+    net.end(1, "crash", reboot=True)
+    net.publish(0, size=200_000)
+    net.run(70)
+    net.start(1)
+    net.run(0.22)  # less than the interval between two ordinary commits
+    net.end(1, "crash", reboot=True)
+    assert len(net.sim.disks[1].tables[PARTS]) > 3

@@ -47,6 +47,25 @@ def test_a_subscriber_that_starts_out_of_range_gets_the_value_on_its_return():
     assert net.watchers[2].received == second.received == [value.id]
 
 
+@pytest.mark.parametrize("has_older_value", [False, True])
+def test_a_subscriber_gets_a_write_that_no_broker_has_yet_and_gets_it_once(has_older_value):
+    net = attached()
+    if has_older_value:
+        net.publish(0, "valve")
+    net.set_links([])
+    net.run(4)
+    value = net.publish(2, "valve")
+    net.watch(2)
+    net.nodes[2].attach("brief", pytest.fail)
+    net.nodes[2].subscribe("brief", "wanted = true")
+    net.nodes[2].detach("brief")
+    net.run(0.1)
+    assert net.watchers[2].received == [value.id]
+    net.set_links([(0, 2)])
+    net.run(5)
+    assert net.watchers[2].received == [value.id]
+
+
 @pytest.mark.parametrize("config", [{}, {"signatures": True, "secret": "emulated", "backfill_window": 1.0}])
 def test_a_broker_with_an_older_value_gets_the_newer_one_and_does_not_pass_its_own_on(config):
     net = attached(**config)

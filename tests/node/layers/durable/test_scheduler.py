@@ -263,3 +263,14 @@ def test_the_wait_for_a_route_is_no_sign_of_congestion():
     node.run(REORDER_DELAY)
     assert answer_after(node, 0.8) == pytest.approx(MIN_PAUSE)
     assert node.requests[-1].max_bytes == 2 * MIN_BATCH_BYTES
+
+
+def test_that_holds_when_a_later_request_had_a_route():
+    node = LoneSubscriber()
+    node.has_route = False
+    node.receive(1000)
+    node.run(REORDER_DELAY)
+    node.has_route = True
+    node.run(RETRY_DELAYS[0])
+    del node.requests[1]  # so that the first one is answered
+    assert answer_after(node, 0.01) == pytest.approx(MIN_PAUSE)
