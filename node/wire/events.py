@@ -43,14 +43,27 @@ def _record_fields(source: int, epoch: int, sequence: int, published: float) -> 
     return {"event": f"{source}.{epoch}.{sequence}", "published": round(published, 6)}
 
 
-def carried_event_id(message: wire.Message) -> str | None:
-    """Return the id of the event that a message is or wraps, if any."""
+def carried_event(message: wire.Message) -> AnyEvent | None:
+    """Return the event that a message is or wraps, if any."""
     if isinstance(message, wire.Event):
-        return id_text(message)
+        return message
     inner = message.event if type(message) is wire.Late else message
     if type(message) in _WRAPPERS:
         inner = getattr(message, "message")
-    return id_text(inner) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
+    return inner if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
+
+
+def carried_event_id(message: wire.Message) -> str | None:
+    """Return the id of `carried_event`, if any."""
+    event = carried_event(message)
+    return None if event is None else id_text(event)
+
+
+def with_carried_event(message: wire.Message, event: AnyEvent) -> wire.Message:
+    """Return a message with another event in place of its `carried_event`."""
+    if type(message) in _WRAPPERS:
+        return message._replace(message=event)
+    return wire.Late(message.age, event) if isinstance(message, wire.Late) else event
 
 
 def version_of(event: AnyEvent) -> EventVersion:

@@ -61,7 +61,7 @@ class History:
         usual = {self.publish: 3, self.write: 5, self.move: 3, self.end: 4, self.meet: 1, self.fill_disk: 0.5}
         self.weights = {step: weight * rng.choice([0.2, 1, 3]) for step, weight in usual.items()}
         self.held = {}  # the latest value seen, by host and key
-        self.superseded = {}  # a later write with which a host has replaced a value, by that value's id
+        self.superseded = {}  # a clearly later write with which a host has replaced a value, by that value's id
         self.log = []  # the steps, for the reader of a failure
 
     def run(self):
@@ -96,7 +96,7 @@ class History:
         for host, key in product(net.hosts, KEYS):
             if net.nodes[host] and (value := net.publications.get(net.value_at(host, key))):
                 before = self.held.get((host, key), value)
-                if before.time < value.time and value.is_confirmed:
+                if before.time + RESOLUTION < value.time and value.is_confirmed:
                     self.superseded[before.id] = value
                 self.held[host, key] = value
 

@@ -166,12 +166,15 @@ class Fetcher:
         sent_at = self._sink.uptime(request.sent_at - self._env.now())
         read_until = -math.inf
         for entry in entries:
+            if entry.kind not in GAPS:
+                self._deliver_unlogged(entry.epoch)
             published_at = uptime - entry.age / 1000
             earliest = _earliest_time(entry, end.epoch, sent_at)
             if not self._apply(entry, request.message, reply.hop_count, published_at, published_at - earliest):
                 return False
             if entry.kind in (Kind.EVENT, Kind.PART, Kind.HELD):  # other entries may bear the time of the reply
                 read_until = earliest
+        self._deliver_unlogged(reply.position[0])
         cursor.advance(LogPosition(*reply.position))
         self._partial_after = LogPosition(*reply.position)
         self.must_fetch = not reply.is_last
@@ -181,6 +184,13 @@ class Fetcher:
         if self._sink.settle_claims(cursor, read_until) and asked_at is not None:
             self._buffer.report_gap(None, LogPosition(end.epoch, end.sequence + 1), "unsubscribed")
         return True
+
+    def _deliver_unlogged(self, next_epoch: Epoch) -> None:
+        """Before the position leaves an epoch, deliver its held events, which have missed the publisher's disk."""
+        at = self._cursor.position
+        if at is not None and at.epoch != next_epoch:
+            for position in self._buffer.lowest(at.epoch):
+                self._buffer.deliver_in_turn(self._buffer.take(position))
 
     def _has_same_filters(self, request: Request) -> bool:
         filters = self._sink.filters_for(self._cursor)

@@ -131,3 +131,24 @@ def test_a_power_cut_keeps_the_parts_that_have_just_arrived():
     net.run(0.22)  # less than the interval between two ordinary commits
     net.end(1, "crash", reboot=True)
     assert len(net.sim.disks[1].tables[PARTS]) > 3
+
+
+def test_a_value_that_has_missed_its_writers_disk_still_reaches_a_durable_subscriber():
+    net = FaultNetwork(3, roaming=[2])
+    net.set_links([(0, 1)])
+    net.start()
+    reader = net.subscribe(2)
+    net.run(3)
+    logged = net.publish(0)
+    net.run(1)
+    net.sim.disks[0].is_full = True
+    value = net.publish(0, "valve")
+    net.run(2)
+    net.end(0, "crash", reboot=True)
+    net.sim.disks[0].is_full = False
+    net.start(0)
+    net.run(3)
+    net.set_links([(0, 1), (1, 2)])
+    net.run(10)
+    assert not value.is_confirmed
+    assert [delivery.id for delivery in reader.deliveries] == [logged.id, value.id]

@@ -19,6 +19,7 @@ from typing import Final
 from roamcast.node.core.link.fair_queue import FairQueue
 from roamcast.node.core.link.reliable.segment import MAX_FRAGMENT_BYTES, QueuedMessage, Segment
 from roamcast.node.environment import Runtime
+from roamcast.node.wire.stamp import MIN_WAIT
 
 # Backfill and carried events share this flow. It is negative and differs from NO_EVENT, so nothing else has it.
 BACKFILL_FLOW: Final = -2
@@ -127,6 +128,8 @@ class Backlog:
             self._protect(message)
             if now > message.queued_at:
                 self._on_sent(now - message.queued_at)
+            if message.is_retained and now - message.queued_at >= MIN_WAIT:
+                return self._pop_stamped(message, now)
         segments = [message.segment(index, room)] if message.interleaved else message.segments
         size = segments[0].size if message.interleaved else message.size
         if self.bytes > FIFO_BYTES:
@@ -139,6 +142,14 @@ class Backlog:
             self._queue.shrink(message.number, size)
             self._started[message] = index + 1
         return message, segments
+
+    def _pop_stamped(self, message: QueuedMessage, now: float) -> tuple[QueuedMessage, list[Segment]]:
+        if self.bytes > FIFO_BYTES:
+            self._queue.charge(message.size)
+        self.bytes -= message.size
+        self._queue.remove(message.number)
+        stamped = message.stamped(now)
+        return stamped, stamped.all_segments()
 
     def evict(self, newcomer: QueuedMessage) -> bool:
         """Drop the oldest message of the longest flow, counting the newcomer. Return False if that flow has none."""

@@ -248,7 +248,7 @@ class Channel:
     def advance_backlog(self, now: float, room: int = MAX_FRAGMENT_BYTES) -> None:
         """Move the backlog's next message to the queue, or up to `room` bytes of a long event."""
         message, segments = self.backlog.pop(now, room)
-        self.enqueue(segments, segments[0].size if message.interleaved else message.size)
+        self.enqueue(segments, segments[0].size if len(segments) == 1 else message.size)
         if segments[-1].last:
             message.end = self.position
 

@@ -1,11 +1,15 @@
 """Segments: the units that a channel numbers, sends and acknowledges."""
 
+from __future__ import annotations
+
 from contextlib import suppress
 from typing import Final
 
 from roamcast.node import schema, wire
 from roamcast.node.types import NodeId
-from roamcast.node.wire.events import carried_event_id
+from roamcast.node.wire.events import carried_event, id_text, with_carried_event
+from roamcast.node.wire.options import options_of
+from roamcast.node.wire.stamp import with_wait
 
 # A segment has up to this many bytes, which leave room in its datagram for eight recipients.
 MAX_SEGMENT_BYTES: Final = 1024
@@ -103,8 +107,8 @@ class QueuedMessage:
     """
 
     __slots__ = (
-        "_data", "_max_fragment", "_offset", "droppable", "end", "event_id", "flow", "interleaved", "number",
-        "queued_at", "segments", "size",
+        "_data", "_max_fragment", "_offset", "droppable", "end", "event_id", "flow", "interleaved", "is_retained",
+        "number", "queued_at", "segments", "size",
     )  # fmt: skip
 
     def __init__(
@@ -119,8 +123,10 @@ class QueuedMessage:
         self.queued_at = queued_at  # s
         self.size = size = len(data)
         self.droppable = droppable = type(message) in DROPPABLE
-        event_id: str | None = carried_event_id(message)
+        event = carried_event(message)
+        event_id: str | None = None if event is None else id_text(event)
         self.event_id = event_id
+        self.is_retained = event is not None and bool(event.options) and options_of(event).key is not None
         self.end = 0  # for a single channel: its position after the message, once that has left the backlog
         self.interleaved = False  # whether other messages may come between the fragments
         self.segments: list[Segment] = []
@@ -142,6 +148,13 @@ class QueuedMessage:
             data = self._data[start:end]
             self.segments.append(Segment(None, data, end >= self.size, self.droppable, self.event_id, number))
         return self.segments[index]
+
+    def stamped(self, now: float) -> QueuedMessage:
+        """Return a copy of a retained event that states its wait, or else it would seem to be a later write."""
+        message = wire.decode_message(self._data)
+        event = carried_event(message)
+        assert event is not None
+        return QueuedMessage(with_carried_event(message, with_wait(event, now - self.queued_at)), self.number)
 
     def all_segments(self) -> list[Segment]:
         """Cut the rest of the message, and return all its segments."""

@@ -169,11 +169,11 @@ def test_an_epoch_that_the_log_has_forgotten_is_reported_at_the_logs_end(has_tim
     assert not node.requests
 
 
-def test_a_held_event_beyond_the_end_of_an_epoch_that_the_log_knows_causes_no_notice():
+def test_a_held_event_beyond_the_end_of_an_epoch_that_the_log_knows_comes_in_order_without_a_notice():
     node = LoneSubscriber((1, 5), is_linked=False)
     node.receive(9)
     node.answer(entry(1, epoch=2))
-    assert node.output == ["2.1"]
+    assert node.output == ["1.9", "2.1"]
 
 
 def test_a_held_event_beyond_the_logs_end_is_dropped_as_a_forgery():

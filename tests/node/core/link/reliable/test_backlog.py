@@ -11,6 +11,9 @@ from roamcast.node.core.link.reliable.backlog import (
     DelayControl,
 )
 from roamcast.node.core.link.reliable.segment import QueuedMessage
+from roamcast.node.wire.events import carried_event
+from roamcast.node.wire.options import EventOptions
+from roamcast.node.wire.stamp import stamp_of
 from tests.node.support.lossy_air import Air, Host, event, event_of_size, linked
 
 
@@ -41,6 +44,26 @@ def test_backfill_takes_turns_with_fresh_events():
     air.run(2.0)
     assert [message for message in b.received[link] if message in late] == late
     assert sum(message in fresh for message in b.received[link][:10]) in (4, 5, 6)
+
+
+@pytest.mark.parametrize("size", [10, 3000])
+@pytest.mark.parametrize("wrap", [lambda one: one, lambda one: wire.Late(5, one), lambda one: wire.InColor(3, one)])
+def test_a_retained_event_states_how_long_it_has_waited_and_no_other_does(wrap, size):
+    air, a, b, link = slow_pair(queue_delay=60.0)
+    ordinary = [wrap(event(n, bytes(900))) for n in range(60)]
+    value = event(60, bytes(size))._replace(options=EventOptions(retain="valve").encode())
+    for message in (*ordinary, wrap(value)):
+        a.links.send([link], message)
+    queued_at = air.time
+    air.run(10.0, stop=lambda: len(b.received.get(link, ())) > len(ordinary))
+    seconds = air.time - queued_at
+    *earlier, last = b.received[link]
+    assert earlier == ordinary
+    assert 0.2 < seconds - 0.15 < stamp_of(carried_event(last)).waited < seconds
+    assert last == wrap(value._replace(stamp=carried_event(last).stamp))
+    air.run(11.0)
+    assert not a.links.has_waiting(link)
+    assert a.links.has_room(link)
 
 
 PICTURE = event(1, bytes(20_000))._replace(attributes={"kind": "picture"})
