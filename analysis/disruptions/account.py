@@ -18,8 +18,8 @@ from roamcast.analysis.delivery.state import NetworkState
 from roamcast.analysis.disruptions.broken_routes import RouteFinder
 from roamcast.analysis.disruptions.circumstances import add_circumstances
 from roamcast.analysis.disruptions.episodes import Episode
-from roamcast.analysis.disruptions.pieces import FLOW, Piece, add_interruptions, cut
-from roamcast.analysis.disruptions.sums import wait_table
+from roamcast.analysis.disruptions.pieces import FLOW, add_interruptions, cut
+from roamcast.analysis.disruptions.sums import piece_table, wait_table
 from roamcast.analysis.disruptions.waits import Wait, find_waits
 from roamcast.analysis.io.warehouse import RunTables, read_batches
 from roamcast.analysis.network.intervals import Intervals
@@ -32,16 +32,13 @@ class Account(NamedTuple):
     """The waits of a run."""
 
     waits: pd.DataFrame  # sums.wait_table
-    pieces: list[Piece]  # its rows
-    episodes: list[Episode]  # with the broken routes, in order of time, and with their ids
     resolutions: np.ndarray  # of all flows
 
 
 class CutWaits(NamedTuple):
     """The waits of some flows. They refer to episodes by provisional names, so that they can leave their process."""
 
-    pieces: list[Piece]  # without their episodes
-    names: list[str | None]  # of each piece's episode
+    pieces: pd.DataFrame  # sums.piece_table
     routes: dict[str, Episode]  # the broken routes that these waits have met, by name
     resolutions: np.ndarray
 
@@ -81,29 +78,37 @@ def cut_flows(
     for wait in sorted(waits, key=attrgetter("published", "source")):  # as the forest is quickest
         pieces += cut(wait, state.evidence, radio_known)
         wait.episode, wait.circumstances = None, []
+    pieces.sort(key=FLOW)
+    add_interruptions(pieces, sorted(spans.contacts["down"].tolist()), state.config.ended)
     name_of: dict[Episode | None, str] = {episode: name for name, episode in _by_name(cuts, [routes]).items()}
     names = [name_of.get(piece.episode) for piece in pieces]
-    for piece in pieces:
-        piece.episode = None
-    return CutWaits(pieces, names, routes, resolutions)
+    return CutWaits(piece_table(pieces, names), routes, resolutions)
 
 
-def build_account(
-    parts: Sequence[CutWaits], cuts: Sequence[Episode], contacts: pd.DataFrame, ended: float, radio_known: bool
-) -> Account:
-    """Combine the waits of all flows, and give the episodes their ids. `ended` is the end of the run."""
-    episodes = _by_name(cuts, [part.routes for part in parts])
-    for name, episode_id in _ids(episodes).items():
-        episodes[name].id = episode_id
-    pieces = []
-    for part in parts:
-        for piece, episode_name in zip(part.pieces, part.names, strict=True):
-            piece.episode = episodes[episode_name] if episode_name else None
-        pieces += part.pieces
-    pieces.sort(key=FLOW)
-    add_interruptions(pieces, sorted(contacts["down"].tolist()), ended)
+def build_account(parts: Sequence[CutWaits], cuts: Sequence[Episode], radio_known: bool) -> Account:
+    """Combine the waits of all flows."""
+    pieces = pd.concat([part.pieces for part in parts]) if parts else piece_table([], [])
+    ids = _ids(_by_name(cuts, [part.routes for part in parts]))
+    waits = wait_table(_with_ids(pieces, ids), radio_known)
     resolutions = np.sort(np.concatenate([np.zeros(0), *(part.resolutions for part in parts)]))
-    return Account(wait_table(pieces, radio_known), pieces, list(episodes.values()), resolutions)
+    return Account(waits, resolutions)
+
+
+def of_period(
+    parts: Sequence[CutWaits], cuts: Sequence[Episode], period: int, periods: int
+) -> tuple[dict[str, Episode], pd.DataFrame]:
+    """Return the episodes by id, in one of several periods with equally many, and their avoidable pieces."""
+    episodes = _by_name(cuts, [part.routes for part in parts])
+    ids = list(_ids(episodes).items())
+    own = dict(ids[len(ids) * period // periods : len(ids) * (period + 1) // periods])
+    pieces = [piece_table([], [])]
+    for part in parts:
+        pieces.append(part.pieces[part.pieces["avoidable"] & part.pieces["disruption"].isin(own)])
+    return {episode_id: episodes[name] for name, episode_id in own.items()}, _with_ids(pd.concat(pieces), own)
+
+
+def _with_ids(pieces: pd.DataFrame, ids: Mapping[str, str]) -> pd.DataFrame:
+    return pieces.assign(disruption=pieces["disruption"].map(ids).astype(str))
 
 
 def _by_name(cuts: Sequence[Episode], routes: Sequence[Mapping[str, Episode]]) -> dict[str, Episode]:
@@ -130,13 +135,8 @@ def _first_episode(wait: Wait, in_flight: float) -> Episode | None:
 
 def decisions(waits: CutWaits) -> Decisions:
     """Return the decisive piece of each wait."""
-    rows = [
-        (piece.wait.row, name, piece.cause, piece.wait.held_up)
-        for piece, name in zip(waits.pieces, waits.names, strict=True)
-        if piece.decisive
-    ]
-    pieces = pd.DataFrame(rows, columns=["row", "disruption", "part", "held_up"])
-    return Decisions(pieces.set_index("row"), waits.routes)
+    decisive = waits.pieces[waits.pieces["decisive"]].rename(columns={"cause": "part"})
+    return Decisions(decisive.set_index("row")[["disruption", "part", "held_up"]], waits.routes)
 
 
 def complete_outcomes(parts: Sequence[Decisions], cuts: Sequence[Episode], tables: RunTables, file: int) -> None:
@@ -146,8 +146,7 @@ def complete_outcomes(parts: Sequence[Decisions], cuts: Sequence[Episode], table
     if not any(map(len, own)):
         return
     outcomes = pa.concat_tables(read_batches(tables.file("outcomes", file)))
-    rows = pd.concat([pieces for pieces in own if len(pieces)])
-    rows["disruption"] = rows["disruption"].map(_ids(_by_name(cuts, [part.routes for part in parts])))
+    rows = _with_ids(pd.concat(own), _ids(_by_name(cuts, [part.routes for part in parts])))
     positions = pa.array(rows.index.get_indexer(range(first, first + len(outcomes))))
     positions = pc.if_else(pc.less(positions, 0), None, positions)
     for name, values in rows.items():

@@ -57,7 +57,6 @@ class Episode:
     restarted: float = math.nan
     search_began: float = math.inf  # It ends the detection.
     without_tree: bool = False  # Mere contacts stood in for service links, so no record shows its phases.
-    id: str = ""  # given once all episodes are known
 
     @property
     def closed(self) -> float:

@@ -29,7 +29,7 @@ class Piece:
     avoidable: bool
     path: Span | None  # Only a piece that interrupts its flow has it.
     decisive: bool = False
-    interruption: int | None = None
+    interrupted_at: float = math.nan  # when the flow's interruption began, of which the piece is a part
     earliest_start: float = math.nan
     earliest_end: float = math.nan
     latest_end: float = math.nan
@@ -149,25 +149,20 @@ def _decide(pieces: list[Piece], lost_to: str | None) -> None:
 
 
 def add_interruptions(pieces: Sequence[Piece], breaks: Sequence[float], ended: float) -> None:
-    """Number the interruptions, and bound them. The `pieces` are by flow.
+    """Find the interruptions, and bound them. The `pieces` are by flow.
 
     `breaks` are the ascending times at which radio contacts ended, and `ended` is the end of the run.
     """
-    interruptions: list[list[Piece]] = []
     for _, own in groupby(pieces, FLOW):
-        stopped_until = -math.inf
+        stopped_at = stopped_until = -math.inf
         for piece in sorted(own, key=attrgetter("began")):
             if piece.path is None:
                 continue
             if piece.began > stopped_until:
-                interruptions.append([])
-            interruptions[-1].append(piece)
+                stopped_at = piece.began
+            piece.interrupted_at = stopped_at
             stopped_until = max(stopped_until, piece.ended)
             _add_bounds(piece, piece.path, breaks, ended)
-    interruptions.sort(key=lambda own: own[0].began)
-    for number, interruption in enumerate(interruptions, 1):
-        for piece in interruption:
-            piece.interruption = number
 
 
 def _add_bounds(piece: Piece, path: Span, breaks: Sequence[float], ended: float) -> None:

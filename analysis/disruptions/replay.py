@@ -11,6 +11,7 @@ Episodes overlap, so three rules decide which of their gaps (episodes.py) a new 
 import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
+from itertools import count
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -93,7 +94,9 @@ class _Replay:
         self._parts = Parts()
         self._links: defaultdict[int, dict[ServiceLink, int]] = defaultdict(dict)  # by one end, each with the other
         self._contacts: defaultdict[int, HostSet] = defaultdict(int)
-        self._open_gaps: list[Gap] = []
+        self._open_gaps: dict[Gap, int] = {}  # each with a number that tells their order
+        self._numbers = count()
+        self._gaps_around: defaultdict[int, set[Gap]] = defaultdict(set)  # the open ones with a host in their `side`
         self._all_apart = True  # Every host has its own gap, so the next join closes two.
         startup = self._begin(Episode("startup", "start", 0.0))
         for host in starting:
@@ -178,9 +181,11 @@ class _Replay:
             self._bridge(t, nearest[larger], link, larger, smaller)
             self._all_apart = False
 
-        for gap in crossed:
-            if gap.new_link is not None:
-                continue
+        still_open = [gap for gap in crossed if gap.new_link is None]
+        if still_open:
+            for host in members(moved):
+                self._gaps_around[host].symmetric_difference_update(still_open)
+        for gap in still_open:
             gap.sides.append((t, gap.side ^ moved))
             if link.kind != "client" and gap.owner in (link.i, link.j):
                 gap.owner = None
@@ -200,12 +205,16 @@ class _Replay:
         t = self.episodes[episode].broke
         gap = Gap(episode, lost, owner, [(t, side)])
         self.episodes[episode].gaps.append(gap)
-        self._open_gaps.append(gap)
+        self._open_gaps[gap] = next(self._numbers)
+        for host in members(side):
+            self._gaps_around[host].add(gap)
         self._note_path(t, gap)
 
     def _end_gap(self, t: float, gap: Gap) -> None:
         gap.closed = t
-        self._open_gaps.remove(gap)
+        del self._open_gaps[gap]
+        for host in members(gap.side):
+            self._gaps_around[host].remove(gap)
 
     def _remove(self, link: ServiceLink) -> None:
         self._parts.remove(link.i, link.j)
@@ -227,8 +236,7 @@ class _Replay:
 
     def _gaps_between(self, i: int, j: int) -> list[Gap]:
         """Return the open gaps that have one of these hosts on each side."""
-        ends = only(i) | only(j)
-        return [gap for gap in self._open_gaps if (gap.sides[-1][1] & ends).bit_count() == 1]  # `side` is slower
+        return sorted(self._gaps_around[i] ^ self._gaps_around[j], key=self._open_gaps.__getitem__)
 
     def _nearest(self, host: int, gaps: Iterable[Gap]) -> Gap:
         """Return the gap with the fewest hosts on this host's side, and in a tie its own."""

@@ -1,7 +1,7 @@
 """Finds when the routes were right again after a join, by a replay of the brokers' tables."""
 
 import math
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby
@@ -38,7 +38,7 @@ class Watch:
     cleaned: float = math.nan  # the routes that were stale at that time were gone
 
 
-def watch_routes(episodes: Sequence[Episode], off_tree: BroadcastTimes) -> dict[Gap, Watch]:
+def watch_routes(episodes: Iterable[Episode], off_tree: BroadcastTimes) -> dict[Gap, Watch]:
     """Return a watch for each gap that a tree link closed, or an attachment to a broker on the tree."""
     watches = {}
     for episode in episodes:

@@ -14,23 +14,30 @@ _FLOW = ["source", "node", "client"]
 _FIELDS: dict[type, list[str]] = {  # of a Piece, by the type of their columns
     int: ["wait.row", "wait.source", "wait.node"],
     bool: ["wait.in_time", "wait.node_down", "avoidable", "decisive"],
-    object: ["wait.event", "wait.client", "wait.reason", "cause"],
+    str: ["wait.event", "wait.client", "wait.reason", "cause"],
     float: [
-        *("wait.published", "wait.resolution", "wait.held_up", "began", "ended"),
-        *("interruption", "earliest_start", "earliest_end", "latest_end"),
+        *("wait.published", "wait.resolution", "wait.held_up", "wait.resumed", "wait.last_served", "began", "ended"),
+        *("interrupted_at", "earliest_start", "earliest_end", "latest_end"),
     ],
 }
 COUNTS = ["lost_pairs", "lost_expected_pairs", "delayed_pairs"]
 
 
-def wait_table(pieces: Sequence[Piece], radio_known: bool) -> pd.DataFrame:
-    """Return the table `waits`. It also has each pair's `row` in the outcomes, its `held_up` and its `resolution`."""
+def piece_table(pieces: Sequence[Piece], disruptions: Sequence[str | None]) -> pd.DataFrame:
+    """Return the _FIELDS of the pieces, the name of each one's `disruption`, and when (s) its path `opened`."""
     columns = {}
     for dtype, fields in _FIELDS.items():
         for field in fields:
-            columns[field.removeprefix("wait.")] = np.array(list(map(attrgetter(field), pieces)), dtype)
-    columns["disruption"] = np.array([piece.episode and piece.episode.id for piece in pieces], object)
-    waits = pd.DataFrame(columns).assign(in_window=True)
+            columns[field.removeprefix("wait.")] = pd.Series(list(map(attrgetter(field), pieces)), dtype=dtype)
+    columns["disruption"] = pd.Series(disruptions, dtype=str)
+    columns["opened"] = pd.Series([piece.path and piece.path[0] for piece in pieces], dtype=float)
+    return pd.DataFrame(columns, copy=False)
+
+
+def wait_table(pieces: pd.DataFrame, radio_known: bool) -> pd.DataFrame:
+    """Return the table `waits` with the further columns of `piece_table`, given that of all flows."""
+    waits = pieces.sort_values(_FLOW, kind="stable", ignore_index=True).assign(in_window=True)
+    waits["interruption"] = 1.0 + waits.groupby(["interrupted_at", *_FLOW]).ngroup()
     waits["seconds"] = (waits["ended"] - waits["began"]).round(6)
     if not radio_known:  # A wait may then be a partition.
         waits[["earliest_start", "earliest_end", "latest_end"]] = np.nan

@@ -3,45 +3,62 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from roamcast.analysis.disruptions import sums
-from roamcast.analysis.disruptions.account import Account
 from roamcast.analysis.disruptions.episodes import Episode, Gap, Span, covered, times_with_path
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.host_sets import holds, members
-from roamcast.analysis.disruptions.pieces import Piece
 from roamcast.analysis.disruptions.routes import Watch
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.schema import arrow_schema
+from roamcast.analysis.network.intervals import iter_rows
 
 type Row = dict[str, Any]
 _HOST_COLUMNS = ("host", "peer", "new_host", "new_peer")
 
 
-def build_table(
-    run: Run, account: Account, watches: Mapping[Gap, Watch], reactions: Reactions, deliveries: Deliveries
-) -> pd.DataFrame:
-    """Return the table without its traffic.
+class _Piece(NamedTuple):
+    """An avoidable row of `sums.piece_table`."""
 
-    The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
-    The column `without_tree` marks the rows whose phases and messages no record shows.
-    """
+    disruption: str
+    source: int
+    node: int
+    client: str
+    interrupted_at: float
+    opened: float
+    began: float
+    ended: float
+    last_served: float
+    resumed: float
+    earliest_start: float
+    earliest_end: float
+    latest_end: float
+
+
+def describe(
+    run: Run,
+    episodes: Mapping[str, Episode],
+    avoidable: pd.DataFrame,
+    watches: Mapping[Gap, Watch],
+    reactions: Reactions,
+    deliveries: Deliveries,
+) -> list[Row]:
+    """Return some rows without their costs. `episodes` and the `avoidable` pieces are from `account.of_period`."""
     by_episode = defaultdict(list)
-    for piece in account.pieces:
-        if piece.avoidable:
-            by_episode[piece.episode].append(piece)
+    for piece in map(_Piece._make, iter_rows(avoidable, *_Piece._fields)):
+        by_episode[piece.disruption].append(piece)
     rows = []
-    for episode in account.episodes:
-        pieces = by_episode[episode]
-        stalled = [piece for piece in pieces if piece.interruption]
+    for episode_id, episode in episodes.items():
+        pieces = by_episode[episode_id]
+        stalled = [piece for piece in pieces if not math.isnan(piece.interrupted_at)]
         gaps = episode.gaps_by_end()
         end = min(episode.closed, run.ended)
         if episode.kind == "route":
             end = max(piece.ended for piece in stalled) if stalled else episode.broke
-        row = _break_columns(episode, pieces) | _tree_columns(episode, gaps)
+        row = {"id": episode_id} | _break_columns(episode, pieces) | _tree_columns(episode, gaps)
         if gaps:
             row |= _join_columns(gaps[-1], watches)
         row["noticed"] = reactions.noticed(episode, end)
@@ -57,26 +74,34 @@ def build_table(
         if run.radio_known:
             row |= _path_columns(episode, row["outcome"], stalled, end)
         rows.append(row)
+    return rows
 
+
+def build_table(run: Run, rows: Sequence[Row], waits: pd.DataFrame) -> pd.DataFrame:
+    """Return the table without its traffic, given all rows from `describe`.
+
+    The further column `reunited` tells whether tree links ended an outage, whose length is otherwise a lower bound.
+    The column `without_tree` marks the rows whose phases and messages no record shows.
+    """
     names = [*arrow_schema("disruptions").names, "reunited", "without_tree"]
     frame = pd.DataFrame(rows, columns=names).astype(dict.fromkeys(_HOST_COLUMNS, "Int64"))
-    costs = sums.costs(account.waits, "disruption").reindex(frame["id"], fill_value=0).reset_index()
+    costs = sums.costs(waits, "disruption").reindex(frame["id"], fill_value=0).reset_index()
     frame[sums.COUNTS] = costs[sums.COUNTS]
     if run.radio_known:
         frame[["avoidable_pairs", "avoidable_delay"]] = costs[["avoidable_pairs", "avoidable_delay"]]
     window_start, window_end = run.window
     overlaps_window = (frame["broke"] < window_end) & (frame["broke"] + frame["seconds"] >= window_start)
-    frame["in_window"] = overlaps_window | frame["id"].isin(account.waits["disruption"].dropna().unique())
+    frame["in_window"] = overlaps_window | frame["id"].isin(waits["disruption"].dropna().unique())
     return frame
 
 
-def _break_columns(episode: Episode, pieces: Sequence[Piece]) -> Row:
+def _break_columns(episode: Episode, pieces: Sequence[_Piece]) -> Row:
     cut_off = 0
     for gap in episode.gaps:
         cut_off |= gap.cut_off
-    names = ("id", "kind", "cause", "host", "peer", "links", "broke", "restarted", "without_tree")
+    names = ("kind", "cause", "host", "peer", "links", "broke", "restarted", "without_tree")
     columns = {name: getattr(episode, name) for name in names}
-    return columns | {"cut_off": list(members(cut_off)) or sorted({piece.wait.node for piece in pieces})}
+    return columns | {"cut_off": list(members(cut_off)) or sorted({piece.node for piece in pieces})}
 
 
 def _join_columns(last: Gap, watches: Mapping[Gap, Watch]) -> Row:
@@ -115,18 +140,18 @@ def _first_delivery(gaps: Sequence[Gap], deliveries: Deliveries) -> float:
     return math.nan
 
 
-def _resumption(pieces: Iterable[Piece]) -> float:
+def _resumption(pieces: Iterable[_Piece]) -> float:
     """Return when (s) the last of these pieces' flows had resumed, or NaN if one never did."""
-    resumed = max((piece.wait.resumed for piece in pieces), default=math.inf)
+    resumed = max((piece.resumed for piece in pieces), default=math.inf)
     return resumed if resumed < math.inf else math.nan
 
 
-def _path_columns(episode: Episode, outcome: str, stalled: Sequence[Piece], end: float) -> Row:
+def _path_columns(episode: Episode, outcome: str, stalled: Sequence[_Piece], end: float) -> Row:
     """Divide the seconds between physics and the protocol's phases. The last gap or wait ended at `end` (s)."""
     broke = episode.broke
     has_tree = not episode.without_tree
-    own = [piece for piece in stalled if episode.is_return_of(piece.wait.source, piece.wait.node)]
-    relayed = [piece for piece in stalled if not episode.is_return_of(piece.wait.source, piece.wait.node)]
+    own = [piece for piece in stalled if episode.is_return_of(piece.source, piece.node)]
+    relayed = [piece for piece in stalled if not episode.is_return_of(piece.source, piece.node)]
 
     # The protocol's time is that in which service was cut although a path existed. The records show it on a tree,
     # until the join. For the rest, only the pieces do.
@@ -163,20 +188,20 @@ def _path_columns(episode: Episode, outcome: str, stalled: Sequence[Piece], end:
     return columns
 
 
-def _span(piece: Piece, broke: float) -> Span:
+def _span(piece: _Piece, broke: float) -> Span:
     """A piece reaches back to the break or to the opening of its path, unless its flow was served since."""
-    assert piece.path is not None
-    since = min(max(broke, piece.path[0]), piece.began)
-    return since if piece.wait.last_served < since else piece.began, piece.ended
+    since = min(max(broke, piece.opened), piece.began)
+    return since if piece.last_served < since else piece.began, piece.ended
 
 
-def _bounds(episode: Episode, recorded: Sequence[Span], pieces: Sequence[Piece]) -> Row:
+def _bounds(episode: Episode, recorded: Sequence[Span], pieces: Sequence[_Piece]) -> Row:
     """Return the least and the most that the protocol can have taken (s). The latter is NaN if it never finished."""
-    certain: dict[int | None, Span] = {}
+    certain: dict[tuple[int, int, str, float], Span] = {}
     possible = list(recorded)
     for piece in pieces:
-        began, until = certain.get(piece.interruption, (piece.began, piece.earliest_end))
-        certain[piece.interruption] = min(began, piece.began), max(until, piece.earliest_end)
+        interruption = piece.source, piece.node, piece.client, piece.interrupted_at
+        began, until = certain.get(interruption, (piece.began, piece.earliest_end))
+        certain[interruption] = min(began, piece.began), max(until, piece.earliest_end)
         start, _ = _span(piece, episode.broke)
         possible.append((min(start, piece.earliest_start), piece.latest_end))
     is_unfinished = any(math.isinf(gap.closed) and gap.has_path(math.inf) for gap in episode.gaps)

@@ -32,6 +32,7 @@ class RunResult:
     run: Run
     tables: RunTables
     ingest: RecordSummary
+    file_problems: list[Diagnostic]  # run_files.check_files
 
     # The network
     uptime: pd.DataFrame  # this and the next three: intervals.build_intervals

@@ -8,7 +8,7 @@ import pandas as pd
 
 type Window = tuple[float, float]  # the start and the end of the measurement, in s
 
-STRIDE = 256  # minimum number of intervals between two checkpoints
+STRIDE = 32  # minimum number of intervals between two checkpoints
 
 
 def in_window(times: Any, window: Window) -> Any:
@@ -65,7 +65,9 @@ class Timeline:
         """Return the ascending indices of the intervals that intersect [start, end] (s)."""
         position, active = self._checkpoints[bisect_right(self._times, start) - 1]
         rows = np.concatenate((active, self._order[position : self._ups.searchsorted(end, "right")]))
-        return np.sort(rows[self._down[rows] >= start])
+        rows = rows[self._down[rows] >= start]
+        rows.sort()
+        return rows
 
 
 def overlapping(left: pd.DataFrame, right: pd.DataFrame, on: list[str]) -> pd.DataFrame:

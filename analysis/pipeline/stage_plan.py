@@ -1,13 +1,13 @@
 """The order of the stages of one run's analysis, and their division among tasks.
 
-    step                       a task for each           and beside those
-    1. parse the records       split of the files
-    2. index the network       run
-    3. read the signals        split of the captures
-    4. evaluate the events     bucket of events          the network's history, by table, by time and by file
-    5. account for the waits   bucket of flows           the breakdown of the pairs; the brokers' routes, by time
-    6. complete the outcomes   file of `outcomes`
-    7. compute the metrics     run
+    step                         a task for each         and beside those
+    1. parse the records         split of the files
+    2. index the network         run
+    3. read the signals          split of the captures
+    4. evaluate the events       bucket of events        the network's history, by table, by time and by file
+    5. account for the waits     bucket of flows
+    6. describe the disruptions  period                  the sums of waits and of pairs; `outcomes` again, by file
+    7. compute the metrics       run
 
 The same plan runs in one process (tasks.py) and on Spark (spark/distributed.py).
 """
@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+import pandas as pd
 import pyarrow as pa
 
 from roamcast import mobility
@@ -25,7 +26,6 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS
 from roamcast.analysis.delivery.outcomes import EventTotals
 from roamcast.analysis.disruptions import account
 from roamcast.analysis.disruptions.episodes import Episode
-from roamcast.analysis.disruptions.routes import Watch
 from roamcast.analysis.io import ingest, splits
 from roamcast.analysis.io.run import Run
 from roamcast.analysis.io.warehouse import RunTables
@@ -35,6 +35,8 @@ from roamcast.analysis.metrics.window import SUMMED_KINDS, WindowSums
 from roamcast.analysis.network import uptime
 from roamcast.analysis.pipeline import stages
 from roamcast.analysis.pipeline.tasks import Shared, Shuffle, Tasks
+from roamcast.analysis.quality.run_files import check_files
+from roamcast.diagnostics import Diagnostic
 
 MAX_PERIODS = 8  # into which the history is divided; the task of each must first replay all that came before
 
@@ -58,12 +60,14 @@ class _Bucket(NamedTuple):
 
 
 class _History(NamedTuple):
-    """The parts of `stages.Background`."""
+    """The episodes, and the parts of `stages.Background`."""
 
     episodes: Shared[list[Episode]]
     order: Shared[Any]
     shapes: Sequence[Shared[Any]]
     sums: Sequence[WindowSums]
+    energy: pd.DataFrame
+    file_problems: list[Diagnostic]
 
 
 class _Flows(NamedTuple):
@@ -80,20 +84,17 @@ def execute[Value](
     network, run, bucket_count = _index_network(tasks, run, tables, sizes)
     signals = write_signals(tasks, run, lambda: network.get().movement, tables)
     buckets, history = _evaluate_events(tasks, network, bucket_count, tables)
-    flows, breakdown, watches = _account_for_waits(tasks, run, network, history.episodes, buckets, tables, sizes)
-
-    def complete_outcomes(part: int) -> None:
-        account.complete_outcomes([bucket.decisions.get() for bucket in flows], history.episodes.get(), tables, part)
+    flows = _account_for_waits(tasks, network, history.episodes, buckets, tables, sizes)
+    breakdown, waits, periods = _describe_disruptions(tasks, run, network, history.episodes, buckets, flows, tables)
 
     def compute_metrics() -> Value:
         totals = EventTotals.merge(bucket.totals.get() for bucket in buckets)
         shapes = [shape.get() for shape in history.shapes]
-        answered = [period.get() for period in watches]
-        whole = stages.Background(history.episodes.get(), history.order.get(), shapes, history.sums, answered)
-        waits = [bucket.waits.get() for bucket in flows]
-        return finish(stages.build_result(network.get(), whole, totals, breakdown.get(), waits, signals, tables))
+        whole = stages.Background(history.order.get(), shapes, history.sums, history.energy, history.file_problems)
+        described = [period.get() for period in periods]
+        parts = whole, totals, breakdown.get(), waits.get(), described, signals
+        return finish(stages.build_result(network.get(), *parts, tables))
 
-    tasks.run("complete the outcomes", [partial(complete_outcomes, bucket.number) for bucket in buckets])
     [value] = tasks.run("compute the metrics", [compute_metrics])
     return value
 
@@ -152,6 +153,8 @@ def _evaluate_events(
     whole = [
         lambda: store.share(stages.find_episodes(network.get()), is_common=True),
         lambda: store.share(stages.check_order(network.get().run, tables)),
+        lambda: stages.write_energy(network.get(), tables),
+        lambda: check_files(network.get().run),
         lambda: stages.write_intervals(network.get(), tables),
         lambda: stages.write_positions(network.get(), tables),
     ]
@@ -166,22 +169,20 @@ def _evaluate_events(
     by_file = [partial(sum_file, kind, file) for kind in SUMMED_KINDS for file in range(len(tables.files(kind)))]
     shuffle = Shuffle(len(files), divide, bucket_count, evaluate)
     buckets, beside = tasks.shuffle("evaluate the events", shuffle, [*whole, *by_time, *by_file])
-    episodes, order, _, _, *rest = beside
+    episodes, order, energy, file_problems, _, _, *rest = beside
     buckets = buckets or tasks.run("write empty tables", [partial(evaluate, 0, [])])
-    return buckets, _History(episodes, order, rest[:periods], rest[periods:])
+    return buckets, _History(episodes, order, rest[:periods], rest[periods:], energy, file_problems)
 
 
 def _account_for_waits(
     tasks: Tasks,
-    run: Run,
     network: Shared[stages.Network],
     episodes: Shared[list[Episode]],
     buckets: Sequence[_Bucket],
     tables: RunTables,
     sizes: Sizes,
-) -> tuple[list[_Flows], Shared[aggregate.Breakdown], list[Shared[list[Watch]]]]:
+) -> list[_Flows]:
     store = tasks.store
-    periods = min(tasks.parallelism, MAX_PERIODS)
     least_delay = min(bucket.least_delay for bucket in buckets)
     # Each bucket of flows replays all contacts, so there are no more than memory and the processors call for.
     needed = math.ceil(sum(bucket.pairs for bucket in buckets) / sizes.bucket_pairs)
@@ -195,13 +196,38 @@ def _account_for_waits(
         waits = stages.cut_waits(network.get(), episodes.get(), pa.concat_tables(pairs), sequels, least_delay, tables)
         return _Flows(store.share(waits), store.share(account.decisions(waits)))
 
+    flows, _ = tasks.shuffle("account for the waits", Shuffle(len(buckets), divide, count, cut))
+    return flows
+
+
+def _describe_disruptions(
+    tasks: Tasks,
+    run: Run,
+    network: Shared[stages.Network],
+    episodes: Shared[list[Episode]],
+    buckets: Sequence[_Bucket],
+    flows: Sequence[_Flows],
+    tables: RunTables,
+) -> tuple[Shared[aggregate.Breakdown], Shared[stages.WaitSums], list[Shared[stages.Period]]]:
+    store = tasks.store
+    periods = min(tasks.parallelism, MAX_PERIODS)
+
     def break_down() -> Shared[aggregate.Breakdown]:
         return store.share(aggregate.merge_counts([bucket.counts.get() for bucket in buckets], run.window, run.grace))
 
-    def watch_routes(period: int) -> Shared[list[Watch]]:
-        return store.share(stages.watch_routes(network.get(), episodes.get(), period, periods))
+    def sum_waits() -> Shared[stages.WaitSums]:
+        cut = [bucket.waits.get() for bucket in flows]
+        return store.share(stages.sum_waits(network.get(), episodes.get(), cut, tables))
 
-    by_time = [partial(watch_routes, period) for period in range(periods)]
-    shuffle = Shuffle(len(buckets), divide, count, cut)
-    flows, [breakdown, *watches] = tasks.shuffle("account for the waits", shuffle, [break_down, *by_time])
-    return flows, breakdown, watches
+    def describe(period: int) -> Shared[stages.Period]:
+        cut = [bucket.waits.get() for bucket in flows]
+        return store.share(stages.describe_period(network.get(), episodes.get(), cut, tables, period, periods))
+
+    def complete_outcomes(part: int) -> None:
+        account.complete_outcomes([bucket.decisions.get() for bucket in flows], episodes.get(), tables, part)
+
+    by_time = [partial(describe, period) for period in range(periods)]
+    by_file = [partial(complete_outcomes, bucket.number) for bucket in buckets]
+    calls: list[Callable[[], Any]] = [break_down, sum_waits, *by_time, *by_file]
+    breakdown, waits, *rest = tasks.run("describe the disruptions", calls)
+    return breakdown, waits, rest[:periods]

@@ -5,7 +5,6 @@ The stages connect the kernels to the warehouse. stage_plan.py has their order, 
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -21,13 +20,20 @@ from roamcast.analysis.delivery.event import EVENT_FIELDS, event_columns
 from roamcast.analysis.delivery.outcomes import EventTotals, Flow, Sequel, evaluate_events
 from roamcast.analysis.delivery.state import NetworkState, build_state
 from roamcast.analysis.disruptions import routes, sums, waits
-from roamcast.analysis.disruptions.account import IN_FLIGHT, ROWS_PER_FILE, Account, CutWaits, build_account, cut_flows
+from roamcast.analysis.disruptions.account import (
+    IN_FLIGHT,
+    ROWS_PER_FILE,
+    CutWaits,
+    build_account,
+    cut_flows,
+    of_period,
+)
 from roamcast.analysis.disruptions.broken_routes import RouteFinder
 from roamcast.analysis.disruptions.episodes import Episode
 from roamcast.analysis.disruptions.evidence import Deliveries, Reactions
 from roamcast.analysis.disruptions.history import run_episodes
 from roamcast.analysis.disruptions.service import without_hosts
-from roamcast.analysis.disruptions.table import build_table
+from roamcast.analysis.disruptions.table import Row, build_table, describe
 from roamcast.analysis.io.filesystem import AnyPath, local_copy
 from roamcast.analysis.io.ingest import RecordSummary
 from roamcast.analysis.io.run import Run, with_end
@@ -47,6 +53,7 @@ from roamcast.analysis.sequences.activities import Activities, find_activities
 from roamcast.analysis.sequences.replacements import History
 from roamcast.analysis.sequences.tables import write_tables
 from roamcast.analysis.stabilization import recovery_time
+from roamcast.diagnostics import Diagnostic
 from roamcast.util.garbage_collection import paused_gc
 
 BUCKET_RECORDS = 200_000  # evaluated together, as Python objects
@@ -83,11 +90,27 @@ class BucketResult(NamedTuple):
 class Background(NamedTuple):
     """What follows from the records without the outcomes."""
 
-    episodes: list[Episode]
     order: ordering.Order | None
     shapes: Sequence[pd.DataFrame]  # `sample_shape` of each period
     sums: Sequence[WindowSums]  # `sum_window` of each file
-    watches: Sequence[Sequence[routes.Watch]]  # `watch_routes` of each period
+    energy: pd.DataFrame  # `write_energy`
+    file_problems: list[Diagnostic]  # `run_files.check_files`
+
+
+class WaitSums(NamedTuple):
+    """The account of all waits. Each frame has the table of its name."""
+
+    waits: pd.DataFrame
+    resolutions: np.ndarray  # of all flows
+    interruptions: pd.DataFrame
+    budget: pd.DataFrame
+
+
+class Period(NamedTuple):
+    """The disruptions of one period."""
+
+    rows: list[Row]
+    watches: dict[str, routes.Watch]  # by new tree link
 
 
 def build_network(run: Run, ingest: RecordSummary) -> Network:
@@ -154,18 +177,6 @@ def sample_shape(network: Network, period: int, periods: int) -> pd.DataFrame:
     times = np.array_split(tree.sample_times(network.run.ended), periods)[period]
     suspended = modes.suspensions(network.ingest.tables, spans.uptime)
     return tree.sample_shape(_broker_uptime(network), contacts, spans.tree_links, times, network.host_count, suspended)
-
-
-@paused_gc()
-def watch_routes(network: Network, episodes: Sequence[Episode], period: int, periods: int) -> list[routes.Watch]:
-    """Find when the routes were right again, after the joins in one of several periods with equally many."""
-    ingest, spans = network.ingest, network.intervals
-    watches = list(routes.watch_routes(episodes, _off_tree(network)).values())
-    own = watches[len(watches) * period // periods : len(watches) * (period + 1) // periods]
-    lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
-    if not lacks_records and not network.outsiders.brokers:
-        routes.answer(own, ingest.tables["routes_changed"], spans.tree_links, spans.uptime)
-    return own
 
 
 def check_order(run: Run, tables: RunTables) -> ordering.Order | None:
@@ -241,16 +252,54 @@ def cut_waits(
     return cut_flows(pairs, sequels, least_delay, network.state, spans, episodes, finder)
 
 
+def sum_waits(network: Network, episodes: Sequence[Episode], cut: Sequence[CutWaits], tables: RunTables) -> WaitSums:
+    """Write the tables `waits`, `interruptions` and `budget`."""
+    run = network.run
+    waits, resolutions = build_account(cut, episodes, run.radio_known)
+    interruptions = sums.interruptions(waits, run.radio_known)
+    keeps_tree = not _off_tree(network).overlap_any((), run.window[0], run.ended)
+    budget = sums.budget(waits, run.radio_known, not run.middleware, keeps_tree)
+    for name, rows in (("waits", waits), ("interruptions", interruptions), ("budget", budget)):
+        tables.write(name, rows)
+    return WaitSums(waits, resolutions, interruptions, budget)
+
+
+@paused_gc()
+def describe_period(
+    network: Network, episodes: Sequence[Episode], cut: Sequence[CutWaits], tables: RunTables, period: int, periods: int
+) -> Period:
+    """Describe the disruptions in one of several periods with equally many."""
+    run, ingest, spans = network.run, network.ingest, network.intervals
+    own, avoidable = of_period(cut, episodes, period, periods)
+    watches = routes.watch_routes(own.values(), _off_tree(network))
+    lacks_records = ingest.malformed or ingest.counts.keys() & {"records_lost", "records_thinned"}
+    if not lacks_records and not network.outsiders.brokers:
+        routes.answer(watches.values(), ingest.tables["routes_changed"], spans.tree_links, spans.uptime)
+    joins = [gap.closed for episode in own.values() for gap in episode.gaps if gap.new_link]
+    deliveries = Deliveries(tables, run.deadline, (min(joins, default=0.0), max(joins, default=0.0)))
+    rows = describe(run, own, avoidable, watches, Reactions(ingest.tables, run.hands_off), deliveries)
+    return Period(rows, {gap.new_link.id: watch for gap, watch in watches.items() if gap.new_link and gap.new_link.id})
+
+
+def write_energy(network: Network, tables: RunTables) -> pd.DataFrame:
+    """Write and return the table `energy`."""
+    run = network.run
+    host_energy = energy.by_host(run.scenario.get("radio", {}), network.ingest.tables, run.window)
+    tables.write("energy", host_energy)
+    return host_energy
+
+
 def build_result(
     network: Network,
     background: Background,
     totals: EventTotals,
     breakdown: aggregate.Breakdown,
-    cut: Sequence[CutWaits],
+    account: WaitSums,
+    periods: Sequence[Period],
     signals: SignalResult,
     tables: RunTables,
 ) -> RunResult:
-    """Combine the results of all other stages, and compute the disruptions, the metrics and the warnings."""
+    """Combine the results of all other stages, and compute the repairs, the metrics and the warnings."""
     run = network.run
     ingest = network.ingest
     spans = network.intervals
@@ -259,16 +308,8 @@ def build_result(
     for of_file in background.sums:
         window_sums.update(of_file)
     episodes = recovery_time.evaluate_faults(run, records["corrupted"], network.audit, list(totals.error_times))
-    host_energy = energy.by_host(run.scenario.get("radio", {}), records, run.window)
-    tables.write("energy", host_energy)
     write_part_tables(tables, run.window)
-    account = build_account(cut, background.episodes, _account_intervals(network).contacts, run.ended, run.radio_known)
-    disruptions, moves, activities = _disruptions(network, background, account, totals, tables)
-    interruptions = sums.interruptions(account.waits, run.radio_known)
-    keeps_tree = not _off_tree(network).overlap_any((), run.window[0], run.ended)
-    budget = sums.budget(account.waits, run.radio_known, not run.middleware, keeps_tree)
-    for name, rows in (("waits", account.waits), ("interruptions", interruptions), ("budget", budget)):
-        tables.write(name, rows)
+    disruptions, moves, activities = _disruptions(network, periods, account.waits, totals, tables)
     result = RunResult(
         run=run,
         tables=tables,
@@ -277,15 +318,15 @@ def build_result(
         violations=totals.safety.violations(),
         order=background.order,
         sums=window_sums,
-        energy=host_energy,
+        energy=background.energy,
         sent=overhead.by_type(window_sums, totals.counts["misrouted"]),
         repairs=tree.repairs(records, run.window),
         seeking_times=tree.seeking_times(records, run.window),
         disruptions=disruptions,
-        interruptions=interruptions,
+        interruptions=account.interruptions,
         waits=account.waits,
         resolutions=account.resolutions,
-        budget=budget,
+        budget=account.budget,
         activities=activities,
         links=tree.link_changes(records, run.window),
         shape=pd.concat(background.shapes, ignore_index=True),
@@ -304,6 +345,7 @@ def build_result(
         episodes=episodes,
         healing=recovery_time.healing_facts(episodes, network.audit),
         outsiders=network.outsiders,
+        file_problems=background.file_problems,
         numbers={},
         diagnostics=[],
     )
@@ -330,14 +372,11 @@ def _account_intervals(network: Network) -> Intervals:
 
 @paused_gc()
 def _disruptions(
-    network: Network, background: Background, account: Account, totals: EventTotals, tables: RunTables
+    network: Network, periods: Sequence[Period], waits: pd.DataFrame, totals: EventTotals, tables: RunTables
 ) -> tuple[pd.DataFrame, pd.DataFrame | None, Activities]:
     """Write `disruptions`, `repairs` and `handoffs`. Return the first, `roaming.moves`, and what the report reuses."""
     run, records = network.run, network.ingest.tables
-    gaps = routes.watch_routes(background.episodes, _off_tree(network))
-    watches = dict(zip(gaps, chain(*background.watches), strict=True))
-    reactions = Reactions(records, run.hands_off)
-    disruptions = build_table(run, account, watches, reactions, Deliveries(tables, run.deadline))
+    disruptions = build_table(run, [row for period in periods for row in period.rows], waits)
     moves = None
     if network.attachments is not None:
         moves = roaming.moves(network.movement, records, network.attachments, totals.attachments, disruptions)
@@ -345,7 +384,7 @@ def _disruptions(
     tables.write("disruptions", disruptions)  # for History
     history = History(run, tables, run.window)
     activities = find_activities(history, history.replacements)
-    by_link = {gap.new_link.id: watch for gap, watch in watches.items() if gap.new_link and gap.new_link.id}
+    by_link = {link: watch for period in periods for link, watch in period.watches.items()}
     return write_tables(history, activities, disruptions, by_link, moves), moves, activities
 
 

@@ -180,7 +180,7 @@ class MetricsCollector:
         parts = LatencyParts(timely["bound"] - timely["published"], timely["delivered"] - timely["bound"])
         least_delay = waits.least_delay(outcomes)
         cut = cut_flows(waits.numbered(outcomes), totals.sequels, least_delay, self._state, self._intervals)
-        account = build_account([cut], (), self._intervals.contacts, self._run.duration, radio_known=True)
+        account = build_account([cut], (), radio_known=True)
         interruptions = sums.interruptions(account.waits, radio_known=True)
         interrupted = sums.interruption_facts(interruptions, account.resolutions, radio_known=True)
         unknown = Disruptions, Interruptions, Modes, Repairs, Tree

@@ -19,7 +19,6 @@ from roamcast.analysis.quality.incidents import (
     check_unheard_hosts,
 )
 from roamcast.analysis.quality.records import check_coverage, check_lines
-from roamcast.analysis.quality.run_files import check_files
 from roamcast.analysis.stabilization.recovery_time import HEALED, LATENT, Episode
 from roamcast.diagnostics import Diagnostic
 
@@ -41,7 +40,7 @@ def check_run(result: RunResult) -> list[Diagnostic]:
     run = result.run
     records = result.ingest
     diagnostics = [
-        *check_files(run),
+        *result.file_problems,
         *earlier_results.check(run, result.numbers),
         *check_lines(run, records),
         *check_coverage(result),

@@ -25,7 +25,7 @@ import threading
 import time
 import tomllib
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from dataclasses import replace
 from functools import partial
@@ -74,18 +74,13 @@ class TimedTasks(InProcess):
         self.single: defaultdict[str, list[float]] = defaultdict(list)
 
     def run(self, step, calls):
-        is_single = step in ("index the network", "compute the metrics")
-        return [_timed((self.single if is_single else self.divided)[step], call) for call in calls]
+        """A `partial` is the task for one period or file."""
+        return [_timed((self.divided if isinstance(call, partial) else self.single)[step], call) for call in calls]
 
     def shuffle(self, step, shuffle, beside=()):
         divide = partial(_timed, self.divided[step], lambda index: list(shuffle.divide(index)))
         reduce = partial(_timed, self.divided[step], shuffle.reduce)
-        results, _ = super().shuffle(step, replace(shuffle, divide=divide, reduce=reduce))
-        others = []
-        for call in beside:
-            is_part = isinstance(call, partial)  # for one period or file
-            others.append(_timed((self.divided if is_part else self.single)[step], call))
-        return results, others
+        return super().shuffle(step, replace(shuffle, divide=divide, reduce=reduce), beside)
 
 
 def _timed(seconds: list[float], function: Callable, *arguments: object) -> object:
@@ -217,9 +212,8 @@ def repeat(run: Path, count: int, out: Path) -> None:
         text = log.read_text()
         pause = _shutdown(text, duration) if log.name == "world.jsonl" else ""
         with (out / log.relative_to(run)).open("w") as file:
-            for copy in range(count):
-                ending = pause if copy < count - 1 else ""
-                file.write(_VARYING.sub(partial(_shifted, copy, period), text + ending))
+            file.writelines(_copies(text + pause, range(count - 1), period))
+            file.writelines(_copies(text, [count - 1], period))
     scenario = tomllib.loads((run / "scenario.toml").read_text())
     scenario["run"]["duration"] = end
     scenario["run"]["window"][1] += end - duration
@@ -232,6 +226,17 @@ def repeat(run: Path, count: int, out: Path) -> None:
             waypoints = waypoints[waypoints[:, 0] <= duration]
             copies = np.concatenate([waypoints + [copy * period, 0, 0] for copy in range(count)])
             print(*copies.ravel(), file=target)
+
+
+def _copies(text: str, numbers: Iterable[int], period: float) -> Iterator[str]:
+    """Yield shifted copies of some records. The text is searched once, and each distinct part is shifted once."""
+    matches = list(_VARYING.finditer(text))
+    distinct = {match[0]: match for match in matches}
+    varying = [match[0] for match in matches]
+    template = _VARYING.sub("%s", text.replace("%", "%%"))
+    for copy in numbers:
+        shifted = {part: _shifted(copy, period, match) for part, match in distinct.items()}
+        yield template % tuple(map(shifted.get, varying))
 
 
 def _shutdown(world: str, t: float) -> str:

@@ -82,7 +82,7 @@ def test_only_a_delivery_from_one_part_to_the_other_shows_that_events_flow(monke
     monkeypatch.setattr(evidence, "SEARCH_ROWS", search_rows)
     delivered = [(17.0, 0, "2.1.1"), (9.0, 2, "0.1.1"), (11.0, 1, "0.1.2"), (12.0, 9, "0.1.2"), (13.0, 3, "2.1.1")]
     tables = MemoryTables(delivered=rows("t node event", *delivered, (14.0, 2, "1.7.2"), (30.0, 2, "0.1.3")))
-    deliveries = evidence.Deliveries(tables, patience=5.0)
+    deliveries = evidence.Deliveries(tables, patience=5.0, starts=(10.0, 26.0))
     parts = set_of([0, 1]), set_of([2])
     found = [deliveries.first_between(parts, since) for since in (10.0, 15.0, 18.0, 26.0)]
     assert found == pytest.approx([14, 17, math.nan, 30], nan_ok=True)

@@ -30,7 +30,7 @@ def test_each_step_has_its_own_columns_and_a_shared_message_goes_to_the_latest_c
         "device at broker speed first timed_out fetched duplicates", (5, 8.75, 2, 1.5, 0.5, True, 7, 3)
     ).assign(ping_pong=False)
     watches = {NEW_LINK: SimpleNamespace(reconciled=9.5, cleaned=11.0)}
-    disruptions = write_tables(history, activities, frame("id", ("a",), ("b",)), watches, moves)
+    disruptions = write_tables(history, activities, frame("id without_tree", ("a", False), ("b", True)), watches, moves)
 
     def check(row, **expected):
         assert {key: row[key] for key in expected} == expected

@@ -73,7 +73,7 @@ def run_of(log: Log, **changes) -> Run:
 
 def result_of(run: Run, ingest: RecordSummary, **parts) -> RunResult:
     """Return a result with only these parts. The others are None."""
-    missing = {field.name: None for field in fields(RunResult)}
+    missing = {field.name: None for field in fields(RunResult)} | {"file_problems": []}
     return RunResult(**missing | {"run": run, "ingest": ingest, "totals": Counter(), "unknown_since": {}} | parts)
 
 
