@@ -18,7 +18,7 @@ from hypothesis import Phase, settings
 from tests.mutants.operators import Mutant
 from tests.support.checkout import copy_checkout
 
-CPU_LIMIT = 15.0  # seconds for one test, beyond which the mutant is taken to loop forever
+CPU_LIMIT = 45.0  # seconds for one test and its fixtures, beyond which the mutant is taken to loop forever
 TIMEOUT = 600  # seconds of wall-clock time for one test, for deadlocks
 PYTEST_OPTIONS = ("-x", "--tb=no", "--assert=plain", "--disable-plugin-autoload", "-p", "no:cacheprovider")
 CURRENT_TEST = Path("current-test")  # a file, so that the name outlives a killed process
@@ -30,6 +30,9 @@ class BrokenTest(Exception):
 
 class Plugin:
     """Makes pytest's results repeatable, and kills the process if a test hangs."""
+
+    def pytest_configure(self, config: pytest.Config) -> None:
+        config.addinivalue_line("markers", "timeout: replaced by this plugin's timers")
 
     def pytest_sessionstart(self) -> None:
         phases = [Phase.explicit, Phase.generate]  # no shrinking

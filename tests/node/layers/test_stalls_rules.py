@@ -113,3 +113,16 @@ def test_the_notices_for_many_links_are_limited_and_repeated_again_after_a_pause
             node.hear(1, wire.Stalled(1, client, 7, True))
         node.run(60)
         assert len(node.broadcasts) == 8 * turn
+
+
+@pytest.mark.parametrize(("return_gap", "asks"), [(None, True), (0.02, False)])
+def test_a_rare_event_asks_for_an_ack_unless_a_stream_in_return_will_carry_one(return_gap, asks):
+    node = Watcher(is_seeker=False)
+    answers = []
+    for _ in range(3):
+        if return_gap:
+            node.receive_stream(return_gap)
+        else:
+            node.run(2)
+        answers.append(node.layer.asks_for_ack(LINK))
+    assert answers == [asks] * 3
