@@ -208,9 +208,15 @@ def bucket_records(kind: str, path: AnyPath, buckets: int) -> Iterator[tuple[int
     """Yield the records of a file in batches, each with the number of its bucket."""
     for batch in read_batches(path):
         records = event_columns(batch, kind)
-        assigned = stable_hashes(records["event"]) % buckets
-        for bucket in np.unique(assigned).tolist():
-            yield bucket, records.filter(assigned == bucket)
+        yield from _partition(records, stable_hashes(records["event"]) % buckets)
+
+
+def _partition(rows: pa.Table, assigned: np.ndarray) -> Iterator[tuple[int, pa.Table]]:
+    """Yield each bucket's rows in their order, given the bucket of each row."""
+    order = np.argsort(assigned, kind="stable")
+    buckets, starts = np.unique(assigned[order], return_index=True)
+    for bucket, own in zip(buckets.tolist(), np.split(order, starts)[1:], strict=True):
+        yield bucket, rows.take(own)
 
 
 def evaluate_bucket(
@@ -231,9 +237,7 @@ def bucket_pairs(tables: RunTables, part: int, buckets: int) -> Iterator[tuple[i
     for batch in read_batches(tables.file("outcomes", part), waits.COLUMNS):
         pairs = waits.numbered(batch, first_row)
         first_row += len(pairs)
-        assigned = waits.flow_hashes(pairs) % buckets
-        for bucket in np.unique(assigned).tolist():
-            yield bucket, pairs.filter(assigned == bucket)
+        yield from _partition(pairs, waits.flow_hashes(pairs) % buckets)
 
 
 @paused_gc()
