@@ -9,6 +9,7 @@ import pytest
 from roamcast import mobility
 from roamcast.mobility import Options, TraceError
 from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.tables import workbook
 from roamcast.mobility.io.tables.containers import Container
 from tests.support.inputs.tables import write_workbook
 from tests.support.inputs.traces import codes, refusal, times_by_host
@@ -113,3 +114,12 @@ def test_the_limit_of_cells_counts_the_columns_by_their_letters(tmp_path, corner
     write_workbook(tmp_path / "x.xlsx", ROWS, corner=corner)
     with pytest.raises(TraceError, match="10,000,000 cells") if is_refused else contextlib.nullcontext():
         assert mobility.read(tmp_path / "x.xlsx").names == ["7"]
+
+
+def test_the_refusal_of_a_large_workbook_names_the_limit(tmp_path, monkeypatch):
+    monkeypatch.setattr(workbook, "MAX_BYTES", 2 << 20)
+    write_workbook(tmp_path / "x.xlsx", ROWS)
+    with zipfile.ZipFile(tmp_path / "x.xlsx", "a", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("xl/media/photo.bmp", bytes(2 << 20))
+    with pytest.raises(TraceError, match="more than 2 MiB when unpacked; save the table as CSV"):
+        mobility.read(tmp_path / "x.xlsx")

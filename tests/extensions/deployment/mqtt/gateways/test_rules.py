@@ -19,7 +19,7 @@ from roamcast.extensions.deployment.mqtt.gateways.journal import MIN_AGE, Journa
 from roamcast.extensions.deployment.mqtt.gateways.numbering import NO_NUMBER, Arrivals, Number, Run, Verdict
 from roamcast.extensions.deployment.mqtt.gateways.records import Membership, Records
 from roamcast.extensions.deployment.mqtt.gateways.relay import Parcel
-from roamcast.extensions.deployment.mqtt.gateways.runs import Runs
+from roamcast.extensions.deployment.mqtt.gateways.runs import MARK_INTERVAL, Runs
 from roamcast.extensions.deployment.mqtt.gateways.term import Term
 from roamcast.extensions.deployment.mqtt.message import COPY, Message, attributes_of
 from roamcast.extensions.deployment.mqtt.presence import Heartbeat
@@ -84,6 +84,15 @@ def test_a_standby_relays_unless_it_hears_the_active_gateway_or_a_relay_with_a_l
     assert election.relays(1e6 + SPLIT_TIME + 1)
 
 
+def test_a_standby_forgets_the_claim_of_its_last_connection():
+    election = Election(5)
+    election.stand_by(1e6)
+    election.on_claim(claim(silence=MAX_SILENCE), 1e6)
+    election.stand_by(2e6)
+    assert connected(election, 2e6 + SILENCE).takes_over(0, 2e6 + SILENCE)
+    assert not connected(election, 2e6 + SPLIT_TIME).relays(2e6 + SPLIT_TIME)
+
+
 def test_a_term_exceeds_the_known_one_whatever_the_clock_says():
     first = next_term(0, 3, 1.8e9)
     assert first < next_term(first, 2, 0.0) < next_term(0, 1, 1.9e9) != next_term(0, 2, 1.9e9)
@@ -121,6 +130,25 @@ def test_a_full_journal_drops_its_oldest_entries_and_the_next_gateway_says_so(mo
     assert [attributes_of(copy, "server", 1e6).get(COPY) for copy in copies] == [None, "t", None, None]
     own = Runs(SERVER, 1, 0, NO_NUMBER).replay(Stored.decode(stored.values()), with_values=False)
     assert [(copy.topic, copy.run[2:]) for copy in own] == [("", (1, 4))]
+
+
+def test_long_topics_count_towards_the_size_of_an_entry():
+    writer = Journal(SERVER, 1, 9, EMPTY)
+    topic = "t" * (journal.ENTRY_BYTES // 2 + 1)
+    batch = [Message(topic, b"x", False, run=writer.next_run()) for _ in range(5)]
+    entries = Stored.decode(writer.add(batch, 1e6)).entries
+    assert [len(entry.messages) for entry in entries] == [2, 2, 1]
+
+
+def test_new_messages_get_one_mark_and_at_most_one_in_each_interval():
+    runs = Runs(SERVER, 1, 0, NO_NUMBER)
+    for start, last in (1e6, 1), (2e6, 3):
+        runs.add(Run(SERVER, 9, 1, last))
+        assert [mark.run.last for mark in runs.take_mark(start)] == [last]
+        runs.add(Run(SERVER, 9, 1, last + 1))
+        assert runs.take_mark(start + MARK_INTERVAL / 2) == []
+        assert [mark.run.last for mark in runs.take_mark(start + MARK_INTERVAL)] == [last + 1]
+        assert runs.take_mark(start + 9 * MARK_INTERVAL) == []
 
 
 def test_an_entry_keeps_a_message_whole_and_its_expiry_on_another_clock():
@@ -187,6 +215,15 @@ def test_a_spare_takes_the_others_start_and_cursors_and_tells_if_its_own_were_ol
     assert [second.must_yield(checkpoint, replaces) for replaces in (None, 1)] == [True, False]
     origins = [(1, "server"), (2, "10.0.0.1"), (1, "localhost"), (3, "server"), (3, None)]
     assert [second.is_origin(*origin) for origin in origins] == [True, True, False, False, False]
+
+
+def test_a_relay_begins_at_the_shared_progress_although_its_checkpoint_could_not_store_that():
+    records = Records(2, "server")
+    records.cursors.add(cursor((50, 9)))
+    checkpoint = Checkpoint()
+    checkpoint.confirm(7, cursor((50, 5)))
+    assert records.copy_progress(checkpoint, 1, 1e6, 5000).cursors == {7: cursor((50, 9))}
+    assert checkpoint.cursors == {7: cursor((50, 5))}
 
 
 def test_a_parcel_arrives_as_it_was_sent():
