@@ -4,7 +4,7 @@ Flows are independent of each other, so `cut_flows` may get them in any groups.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 import numpy as np
@@ -85,10 +85,10 @@ def cut_flows(
     return CutWaits(piece_table(pieces, names), routes, resolutions)
 
 
-def build_account(parts: Sequence[CutWaits], cuts: Sequence[Episode], radio_known: bool) -> Account:
-    """Combine the waits of all flows."""
+def build_account(parts: Sequence[CutWaits], breaks: Sequence[float], radio_known: bool) -> Account:
+    """Combine the waits of all flows. `breaks` has the start of each of the replay's episodes."""
     pieces = pd.concat([part.pieces for part in parts]) if parts else piece_table([], [])
-    ids = _ids(_by_name(cuts, [part.routes for part in parts]))
+    ids = _ids(breaks, [part.routes for part in parts])
     waits = wait_table(_with_ids(pieces, ids), radio_known)
     resolutions = np.sort(np.concatenate([np.zeros(0), *(part.resolutions for part in parts)]))
     return Account(waits, resolutions)
@@ -98,8 +98,9 @@ def of_period(
     parts: Sequence[CutWaits], cuts: Sequence[Episode], period: int, periods: int
 ) -> tuple[dict[str, Episode], pd.DataFrame]:
     """Return the episodes by id, in one of several periods with equally many, and their avoidable pieces."""
-    episodes = _by_name(cuts, [part.routes for part in parts])
-    ids = list(_ids(episodes).items())
+    routes = [part.routes for part in parts]
+    episodes = _by_name(cuts, routes)
+    ids = list(_ids([episode.broke for episode in cuts], routes).items())
     own = dict(ids[len(ids) * period // periods : len(ids) * (period + 1) // periods])
     pieces = [piece_table([], [])]
     for part in parts:
@@ -111,16 +112,20 @@ def _with_ids(pieces: pd.DataFrame, ids: Mapping[str, str]) -> pd.DataFrame:
     return pieces.assign(disruption=pieces["disruption"].map(ids).astype(str))
 
 
-def _by_name(cuts: Sequence[Episode], routes: Sequence[Mapping[str, Episode]]) -> dict[str, Episode]:
-    """Return each episode once, in order of time."""
-    all_routes = {name: episode for some in routes for name, episode in some.items()}
-    named = [(f"cut {number}", episode) for number, episode in enumerate(cuts)]
-    named += sorted(all_routes.items(), key=lambda item: (item[1].broke, item[1].host, item[1].peer))
-    return dict(sorted(named, key=lambda item: item[1].broke))
+def _by_name(cuts: Sequence[Episode], routes: Iterable[Mapping[str, Episode]]) -> dict[str, Episode]:
+    return {f"cut {number}": episode for number, episode in enumerate(cuts)} | _merged(routes)
 
 
-def _ids(names: Iterable[str]) -> dict[str, str]:
-    return {name: f"disruption-{number}" for number, name in enumerate(names)}
+def _merged(routes: Iterable[Mapping[str, Episode]]) -> dict[str, Episode]:
+    return {name: episode for some in routes for name, episode in some.items()}
+
+
+def _ids(breaks: Sequence[float], routes: Iterable[Mapping[str, Episode]]) -> dict[str, str]:
+    """Return the id of each episode by its name, in order of time."""
+    named = [(f"cut {number}", broke) for number, broke in enumerate(breaks)]
+    in_order = sorted(_merged(routes).items(), key=lambda item: (item[1].broke, item[1].host, item[1].peer))
+    named += [(name, episode.broke) for name, episode in in_order]
+    return {name: f"disruption-{number}" for number, (name, _) in enumerate(sorted(named, key=itemgetter(1)))}
 
 
 def _first_episode(wait: Wait, in_flight: float) -> Episode | None:
@@ -139,14 +144,14 @@ def decisions(waits: CutWaits) -> Decisions:
     return Decisions(decisive.set_index("row")[["disruption", "part", "held_up"]], waits.routes)
 
 
-def complete_outcomes(parts: Sequence[Decisions], cuts: Sequence[Episode], tables: RunTables, file: int) -> None:
+def complete_outcomes(parts: Sequence[Decisions], breaks: Sequence[float], tables: RunTables, file: int) -> None:
     """Write a file of `outcomes` again, with the columns of each pair's decisive piece. Raises OSError."""
     first = file * ROWS_PER_FILE
     own = [part.pieces[part.pieces.index // ROWS_PER_FILE == file] for part in parts]
     if not any(map(len, own)):
         return
     outcomes = pa.concat_tables(read_batches(tables.file("outcomes", file)))
-    rows = _with_ids(pd.concat(own), _ids(_by_name(cuts, [part.routes for part in parts])))
+    rows = _with_ids(pd.concat(own), _ids(breaks, [part.routes for part in parts]))
     positions = pa.array(rows.index.get_indexer(range(first, first + len(outcomes))))
     positions = pc.if_else(pc.less(positions, 0), None, positions)
     for name, values in rows.items():

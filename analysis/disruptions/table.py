@@ -58,7 +58,8 @@ def describe(
         end = min(episode.closed, run.ended)
         if episode.kind == "route":
             end = max(piece.ended for piece in stalled) if stalled else episode.broke
-        row = {"id": episode_id} | _break_columns(episode, pieces) | _tree_columns(episode, gaps)
+        row = _break_columns(episode, pieces) | _tree_columns(episode, gaps)
+        row["id"] = episode_id
         if gaps:
             row |= _join_columns(gaps[-1], watches)
         row["noticed"] = reactions.noticed(episode, end)

@@ -135,14 +135,15 @@ def _concat(summaries: Sequence[Summaries], name: str) -> pd.DataFrame:
 
 
 def to_frame(table: pa.Table) -> pd.DataFrame:
-    """Convert records to pandas. `line` becomes a sortable tuple, and other nested values become lists and dicts.
+    """Convert records to pandas. `line` becomes a sortable number, and other nested values become lists and dicts.
 
     A missing number is NaN, and any other missing value is None.
     """
     columns = {}
     for name, column in zip(table.column_names, table.columns, strict=True):
         if name == "line":
-            columns[name] = list(zip(*(field.to_numpy().tolist() for field in column.flatten()), strict=True))
+            block, row = column.flatten()
+            columns[name] = block.to_numpy() + row.to_numpy()  # a block has fewer rows than bytes
         elif pa.types.is_nested(column.type):
             columns[name] = column.to_pylist()
         else:  # with pandas' own type for text, a missing one would be NaN, which counts as true

@@ -63,6 +63,7 @@ class _History(NamedTuple):
     """The episodes, and the parts of `stages.Background`."""
 
     episodes: Shared[list[Episode]]
+    breaks: Shared[list[float]]  # s; the start of each episode, which is all that their ids depend on
     order: Shared[Any]
     shapes: Sequence[Shared[Any]]
     sums: Sequence[WindowSums]
@@ -85,7 +86,7 @@ def execute[Value](
     signals = write_signals(tasks, run, lambda: network.get().movement, tables)
     buckets, history = _evaluate_events(tasks, network, bucket_count, tables)
     flows = _account_for_waits(tasks, network, history.episodes, buckets, tables, sizes)
-    breakdown, waits, periods = _describe_disruptions(tasks, run, network, history.episodes, buckets, flows, tables)
+    breakdown, waits, periods = _describe_disruptions(tasks, run, network, history, buckets, flows, tables)
 
     def compute_metrics() -> Value:
         totals = EventTotals.merge(bucket.totals.get() for bucket in buckets)
@@ -150,8 +151,12 @@ def _evaluate_events(
         result = stages.evaluate_bucket(network.get(), bucket, records, tables)
         return _Bucket(bucket, result.pairs, result.least_delay, store.share(result.totals), store.share(result.counts))
 
+    def replay() -> tuple[Shared[list[Episode]], Shared[list[float]]]:
+        episodes = stages.find_episodes(network.get())
+        return store.share(episodes), store.share([episode.broke for episode in episodes])
+
     whole = [
-        lambda: store.share(stages.find_episodes(network.get()), is_common=True),
+        replay,
         lambda: store.share(stages.check_order(network.get().run, tables)),
         lambda: stages.write_energy(network.get(), tables),
         lambda: check_files(network.get().run),
@@ -169,9 +174,9 @@ def _evaluate_events(
     by_file = [partial(sum_file, kind, file) for kind in SUMMED_KINDS for file in range(len(tables.files(kind)))]
     shuffle = Shuffle(len(files), divide, bucket_count, evaluate)
     buckets, beside = tasks.shuffle("evaluate the events", shuffle, [*whole, *by_time, *by_file])
-    episodes, order, energy, file_problems, _, _, *rest = beside
+    (episodes, breaks), order, energy, file_problems, _, _, *rest = beside
     buckets = buckets or tasks.run("write empty tables", [partial(evaluate, 0, [])])
-    return buckets, _History(episodes, order, rest[:periods], rest[periods:], energy, file_problems)
+    return buckets, _History(episodes, breaks, order, rest[:periods], rest[periods:], energy, file_problems)
 
 
 def _account_for_waits(
@@ -204,7 +209,7 @@ def _describe_disruptions(
     tasks: Tasks,
     run: Run,
     network: Shared[stages.Network],
-    episodes: Shared[list[Episode]],
+    history: _History,
     buckets: Sequence[_Bucket],
     flows: Sequence[_Flows],
     tables: RunTables,
@@ -217,14 +222,14 @@ def _describe_disruptions(
 
     def sum_waits() -> Shared[stages.WaitSums]:
         cut = [bucket.waits.get() for bucket in flows]
-        return store.share(stages.sum_waits(network.get(), episodes.get(), cut, tables))
+        return store.share(stages.sum_waits(network.get(), history.breaks.get(), cut, tables))
 
     def describe(period: int) -> Shared[stages.Period]:
         cut = [bucket.waits.get() for bucket in flows]
-        return store.share(stages.describe_period(network.get(), episodes.get(), cut, tables, period, periods))
+        return store.share(stages.describe_period(network.get(), history.episodes.get(), cut, tables, period, periods))
 
     def complete_outcomes(part: int) -> None:
-        account.complete_outcomes([bucket.decisions.get() for bucket in flows], episodes.get(), tables, part)
+        account.complete_outcomes([bucket.decisions.get() for bucket in flows], history.breaks.get(), tables, part)
 
     by_time = [partial(describe, period) for period in range(periods)]
     by_file = [partial(complete_outcomes, bucket.number) for bucket in buckets]

@@ -256,10 +256,10 @@ def cut_waits(
     return cut_flows(pairs, sequels, least_delay, network.state, spans, episodes, finder)
 
 
-def sum_waits(network: Network, episodes: Sequence[Episode], cut: Sequence[CutWaits], tables: RunTables) -> WaitSums:
+def sum_waits(network: Network, breaks: Sequence[float], cut: Sequence[CutWaits], tables: RunTables) -> WaitSums:
     """Write the tables `waits`, `interruptions` and `budget`."""
     run = network.run
-    waits, resolutions = build_account(cut, episodes, run.radio_known)
+    waits, resolutions = build_account(cut, breaks, run.radio_known)
     interruptions = sums.interruptions(waits, run.radio_known)
     keeps_tree = not _off_tree(network).overlap_any((), run.window[0], run.ended)
     budget = sums.budget(waits, run.radio_known, not run.middleware, keeps_tree)

@@ -82,6 +82,7 @@ class History:
         self.tables = tables
         self.window = window
         self.time_scale = float(run.scenario.get("node", {}).get("time_scale", 1.0))
+        self._rows: dict[str, list[Row]] = {}  # by table
         self._indexes: dict[tuple[str, str], dict[object, list[Row]]] = {}
 
     def name(self, host: int) -> str:
@@ -90,15 +91,20 @@ class History:
     def rows(self, table: str, column: str, value: object) -> list[Row]:
         """Return the rows with this value in `column`, or among its items. Records are in order of time."""
         if (table, column) not in self._indexes:
-            content = self.tables.read(table)
-            if "t" in content.column_names:
-                content = content.sort_by("t")
             index = self._indexes[table, column] = defaultdict(list)
-            for row in content.to_pylist():
+            for row in self._all_rows(table):
                 keys = row[column] if isinstance(row[column], list) else [row[column]]
                 for key in keys:
                     index[key].append(row)
         return self._indexes[table, column].get(value, [])
+
+    def _all_rows(self, table: str) -> list[Row]:
+        if table not in self._rows:
+            content = self.tables.read(table)
+            if "t" in content.column_names:
+                content = content.sort_by("t")
+            self._rows[table] = content.select([name for name in content.column_names if name != "line"]).to_pylist()
+        return self._rows[table]
 
     def between(self, kind: str, column: str, value: object, start: float, end: float) -> list[Row]:
         """Return the records with this value in `column`, from `start` to `end` (s) inclusive."""

@@ -35,7 +35,7 @@ def summary_of(log: Log, **changes) -> RecordSummary:
     for node, lines in log.lines.items():
         for row, (t, record) in enumerate(sorted(lines, key=lambda line: line[0])):
             by_kind.setdefault(record["kind"], []).append(record | {"line": {"block": 0, "row": row}})
-            segments.append((node, (0, row), t))
+            segments.append((node, row, t))
             last[node] = t
     tables = {kind: to_frame(record_table(kind, *by_kind[kind])) for kind in KEPT.keys() & by_kind.keys()}
     sums = dict.fromkeys(AGGREGATES, pd.DataFrame())
