@@ -93,8 +93,10 @@ def execute[Value](
         shapes = [shape.get() for shape in history.shapes]
         whole = stages.Background(history.order.get(), shapes, history.sums, history.energy, history.file_problems)
         described = [period.get() for period in periods]
-        parts = whole, totals, breakdown.get(), waits.get(), described, signals
-        return finish(stages.build_result(network.get(), *parts, tables))
+        result = stages.build_result(
+            network.get(), whole, totals, breakdown.get(), waits.get(), described, signals, tables
+        )
+        return finish(result)
 
     [value] = tasks.run("compute the metrics", [compute_metrics])
     return value

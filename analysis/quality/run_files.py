@@ -23,7 +23,7 @@ def check_files(run: Run) -> list[Diagnostic]:
         *_check_end(run),
         *_check_presence(run),
         *_check_radio_links(run),
-        *check_clocks(run.manifest.get("clocks", [])),
+        *check_clocks(run.manifest.get("clocks", []), run.hosts),
         *map(Diagnostic.from_dict, run.manifest.get("warnings", [])),
         *(Diagnostic("recording-problem", "", note) for note in run.manifest.get("notes", [])),
         *check_fidelity(run.manifest.get("fidelity") or {}),
@@ -48,7 +48,7 @@ def check_fidelity(fidelity: Mapping[str, Any]) -> Iterator[Diagnostic]:
         yield Diagnostic("shared-queue", "", message, hint)
 
 
-def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
+def check_clocks(clocks: Sequence[Mapping[str, Any]], names: Mapping[int, str] = {}) -> Iterator[Diagnostic]:
     """Yield the accuracy of a field run's clocks, given the manifest's list `clocks`."""
     one_way = []  # nodes
     unaligned = []  # nodes
@@ -70,11 +70,11 @@ def check_clocks(clocks: Sequence[Mapping[str, Any]]) -> Iterator[Diagnostic]:
         message = f"the nodes' clocks agree to {skew:.1f} ms or better; latencies are only that accurate"
         yield Diagnostic("clock-accuracy", "", message)
     if one_way:
-        nodes = list_names(one_way, {})
+        nodes = list_names(one_way, names)
         message = f"the clocks of nodes {nodes} were aligned by one-way traffic only, so they lag by an unknown delay"
         yield Diagnostic("unaligned-clocks", "", message)
     if unaligned:
-        nodes = list_names(unaligned, {})
+        nodes = list_names(unaligned, names)
         message = f"the clocks of nodes {nodes} could not be aligned: times that involve them are unreliable"
         yield Diagnostic("unaligned-clocks", "", message)
 

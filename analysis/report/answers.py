@@ -84,7 +84,12 @@ def _help(numbers: Mapping[str, float], losses: Counter[str]) -> str:
     [(cause, _)] = losses.most_common(1)
     if numbers["avoidable_losses"] == 0:
         return f"No protocol could have delivered more. That takes {_PHRASES[cause][1]}."
-    return f"The largest cause calls for {_PHRASES[cause][1]}. `roamcast advise` measures what the protocol can gain."
+    if cause == "unknown" and math.isnan(numbers[f"budget_lost_{OUT_OF_RANGE}"]):
+        return "To tell, add the radio contacts. Without them, a partition looks like a fault of the protocol."
+    remedy = f"The largest cause calls for {_PHRASES[cause][1]}."
+    if math.isnan(numbers["budget_lost_routes"]):  # Another system ran, or ran where no scenario can repeat it.
+        return remedy
+    return f"{remedy} `roamcast advise` measures what the protocol can gain."
 
 
 def _by_cause(numbers: Mapping[str, float], quantity: str) -> Counter[str]:

@@ -110,7 +110,7 @@ STEPS = [
     command("capture frames RUN", TSHARK),
     command("capture ingest RUN", TSHARK),
     command("import --publications SENT.csv --receptions RECEIVED.csv --no-analysis --out IMPORTED", LOGS),
-    command("import --captures RUN/captures --no-analysis --out CAPTURED", TSHARK),
+    command("import --captures RUN/captures --clocks shared --no-analysis --out CAPTURED", TSHARK),
     command("sweep STUDY.toml --out STUDY", SPARK, makes="STUDY"),
     command("repeat STUDY", SPARK),
     command("advise base.toml --seeds $SEEDS", SPARK),

@@ -36,9 +36,9 @@ def _has_one_clock(traffic: Traffic, declared: str | None) -> bool:
     fastest: dict[str, float] = {}
     counts = Counter[str]()
     for sender, receiver, sent, heard in traffic.transits:
-        if heard < sent - ROUNDING and declared is None:
-            return False
         if heard < sent - ROUNDING:
+            if declared is None:
+                return False
             found = f"{receiver} received a message {sent - heard:g} s before {sender} sent it"
             raise ExperimentError(f"imported.clocks: found that {found}; use --clocks separate")
         if sender != receiver:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from roamcast.experiments.imported import captures, clocks, receivers, tables
 from roamcast.experiments.imported.traffic import ExperimentError, Traffic
-from roamcast.mobility import TraceError, lint
+from roamcast.mobility import TraceError
 from roamcast.node.filters import FilterError, parse
 from roamcast.topologies.scenario.inputs.error import options_hint
 from roamcast.topologies.scenario.schema.imported import FILE_KEYS, Imported
@@ -17,7 +17,6 @@ def read(imported: Imported) -> Traffic:
     """Return an experiment's traffic on one clock. Raises RoamcastError."""
     with stage("read the experiment"):
         traffic = _read_files(imported)
-    traffic.warnings += lint.check_names(list(traffic.hosts), "imported")
     if imported.filter is not None:
         _select(traffic, imported.filter)
     with stage("align the clocks"):

@@ -30,6 +30,7 @@ _IDS = "id messageid msgid eventid packetid pktid uid uuid seq seqno seqnum sequ
 _SENDERS = "publisher sender source src from origin"
 _RECEIVERS = "subscriber receiver destination dst dest to"
 _SIZE_UNITS = {"b": 1.0, "byte": 1.0, "bytes": 1.0}
+_SENT = "sent sentat sendtime txtime published publishedat"
 _FLOWS = "flow flowid stream"
 
 type Key = tuple[str, ...]  # the cells that identify a message
@@ -46,7 +47,7 @@ def _select_publications(index: dict[str, int], headings: Sequence[str]) -> dict
 _PUBLICATIONS = Kind(
     roles=roles_by_heading(
         {
-            "time": f"sent sentat sendtime txtime published publishedat {TIME_HEADINGS}",
+            "time": f"{_SENT} {TIME_HEADINGS}",
             "date": DATE_HEADINGS,
             "host": f"{_HOSTS} {_SENDERS} device",
             "id": _IDS,
@@ -74,7 +75,7 @@ _RECEPTIONS = Kind(
             "flow": _FLOWS,
             "topic": "topic",
             "client": "client",
-            "sent": "sent sentat sendtime txtime published publishedat",  # known, and taken from the publications
+            "sent": _SENT,  # known, and taken from the publications
         }
     ),
     select=_requiring("time", "host", "id"),
@@ -275,6 +276,7 @@ def _filters(table: Table, publications: Sequence[Publication]) -> list[Filter]:
     topics = table.columns["topic"].cells if "topic" in table.columns else repeat("")
     if "topic" in table.columns and "topic" not in publications[0].attributes:
         raise table.error('found topics, but the publications have none; write a filter such as kind = "temp"')
+    known = list(dict.fromkeys(name for publication in publications for name in publication.attributes))
     filters = []
     for row, (text, topic) in enumerate(zip(texts, topics)):
         if {"#", "+"} & set(topic.split("/")):
@@ -285,6 +287,9 @@ def _filters(table: Table, publications: Sequence[Publication]) -> list[Filter]:
             constraints = parse(text).constraints if text else ()
         except FilterError as error:
             raise table.columns["filter"].error_in(row, str(error)) from None
+        if unknown := [one.name for one in constraints if one.name not in known]:
+            choices = ", ".join(map(quote, known))
+            raise table.columns["filter"].error_in(row, f"no publication has {quote(unknown[0])}; use one of {choices}")
         on_topic = [Constraint("topic", "=", (_whole(topic),))] if topic else []
         filters.append(Filter([*constraints, *on_topic]))
     return filters

@@ -1,6 +1,7 @@
 """The world of a scenario with [imported]. Nothing runs in it: its records come from another system's traffic."""
 
 from dataclasses import asdict
+from datetime import UTC, datetime
 
 from roamcast.emulation.clocks.manifest import clock_manifest
 from roamcast.emulation.rundir import RunDirectory
@@ -10,7 +11,7 @@ from roamcast.experiments.imported import reading, receivers
 from roamcast.experiments.imported.network import Network
 from roamcast.experiments.imported.records import HostRecords
 from roamcast.experiments.imported.traffic import ExperimentError, Subscription, Traffic
-from roamcast.mobility import Movement
+from roamcast.mobility import Movement, lint
 from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.node.filters import Filter
 from roamcast.topologies import Scenario
@@ -59,6 +60,10 @@ class ImportedRun:
         traffic.hosts = dict.fromkeys(names, "imported.subscribers") | traffic.hosts
         self._ids = _host_ids(scenario, traffic)
         self._start = _start(scenario, traffic)
+        traffic.warnings += lint.check_names(scenario.names, "imported")
+        if self._start >= MIN_UNIX_TIME:
+            zero = datetime.fromtimestamp(self._start, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
+            traffic.notes.append(f"0 s of the run is {zero} UTC")
         _move_into_run(traffic, self._start, self._duration)
         checks_subscriptions = bool(imported.subscriptions) and "unwanted" not in traffic.unmeasured
         receivers.drop_unwanted(traffic, checks_subscriptions)

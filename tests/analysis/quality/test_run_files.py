@@ -68,6 +68,6 @@ def test_the_findings_of_the_manifest_are_passed_on_in_milliseconds():
     fidelity = {"desk": {"skew_ms": 3.0, "uncertainty_ms": 0.5, "limit_ms": 20}, "queueing_delay": {"p90": 0.25}}
     manifest = COMPLETE | {"fidelity": fidelity, "clocks": [{"node": 1}]}
     manifest["warnings"] = [{"code": "unused-key", "key": "node.lease", "message": "unused"}]
-    texts = ["nodes 1 could not be aligned", "node.lease: unused", "3.0 ± 0.5 ms (limit: 20 ms)", "waited 250 ms"]
+    texts = ["nodes h1 could not be aligned", "node.lease: unused", "3.0 ± 0.5 ms (limit: 20 ms)", "waited 250 ms"]
     for diagnostic, text in zip(check_files(run_of(Log(3, 60.0), manifest=manifest)), texts, strict=True):
         assert text in diagnostic.text

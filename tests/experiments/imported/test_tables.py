@@ -4,7 +4,8 @@ import math
 
 import pytest
 
-from roamcast import RoamcastError
+from roamcast import RoamcastError, api
+from roamcast.analysis.report.answers import answers
 from tests.support.imports import imported, measured, warnings
 
 # ann sends four messages, and ben two. cy gets none of them, and dee only relays.
@@ -122,11 +123,41 @@ def test_a_repeat_and_an_unwanted_reception_violate_safety(tmp_path):
 
 
 @pytest.mark.extended
-def test_a_host_in_two_spellings_gets_a_warning(tmp_path):
-    result = imported(
-        tmp_path, publications=SENT, receptions=RECEIVED.replace("2.03,ben", "2.03,Ben"), subscribers=["ben"]
-    )
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"receptions": RECEIVED.replace("2.03,ben", "2.03,Ben")},
+        {"uptime": "node,down,up\nDee,3,4\n", "contacts": "a,b,start,end\nann,dee,0,7\ndee,ben,0,7\n"},
+    ],
+)
+def test_a_host_in_two_spellings_gets_a_warning(tmp_path, files):
+    result = imported(tmp_path, **LOGS | files, subscribers=["ben"])
     assert [item.code for item in result.diagnostics if item.level == "warning"] == ["similar-names"]
+
+
+def test_a_filter_on_an_attribute_that_no_publication_has_is_refused(tmp_path):
+    with pytest.raises(RoamcastError, match=r"subscriptions.csv:3: .*no publication has .Level.; use one of .*level"):
+        imported(tmp_path, **LOGS, subscriptions="host,filter\nann,level > 1\nben,Level > 1\n")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("files", "advice"),
+    [({}, "add the radio contacts"), ({"contacts": "a,b,start,end\nann,ben,0,7\nann,cy,0,7\n"}, "another strategy")],
+)
+def test_the_advice_is_such_as_an_import_can_follow(tmp_path, files, advice):
+    *_, (_, text) = answers(imported(tmp_path, **LOGS, subscriptions=WANTED, **files).numbers)
+    assert advice in text
+    assert "roamcast advise" not in text
+
+
+def test_an_import_with_dates_says_when_its_run_begins(tmp_path):
+    (tmp_path / "sent.csv").write_text("time,host,id\n2026-09-14 10:00:02.300,ann,1\n2026-09-14 10:00:04,ann,2\n")
+    (tmp_path / "got.csv").write_text("time,host,id\n2026-09-14 10:00:04.1,ben,2\n")
+    options = {"publications": tmp_path / "sent.csv", "receptions": tmp_path / "got.csv", "clocks": "shared"}
+    notes = []
+    api.record_import(None, options, out=tmp_path / "run", notify=notes.append)
+    assert "0 s of the run is 2026-09-14 10:00:02.300 UTC" in notes
 
 
 @pytest.mark.parametrize(
