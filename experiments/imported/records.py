@@ -5,6 +5,7 @@ import json
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from operator import attrgetter, itemgetter
 from typing import Any
 
@@ -81,6 +82,7 @@ class HostRecords:
     def _add_events(self, traffic: Traffic) -> None:
         publications = traffic.publications
         events = [""] * len(publications)
+        listed = cache(self._listed)
         sequences = Counter[tuple[int, int]]()
         for index in sorted(range(len(publications)), key=lambda index: publications[index].time):
             time, name, attributes, payload, receivers = publications[index]
@@ -89,7 +91,7 @@ class HostRecords:
             sequences[host, epoch] += 1
             event = events[index] = f"{host}.{epoch}.{sequences[host, epoch]}"
             if self._has_receivers:
-                attributes = attributes | {RECEIVERS: self._listed(receivers)}
+                attributes = attributes | {RECEIVERS: listed(receivers)}
             recorded = attributes_as_record(attributes)
             self._add(host, time, "published", client=CLIENT, event=event, attributes=recorded, bytes=payload)
         for time, name, index, client in traffic.receptions:

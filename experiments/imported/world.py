@@ -1,7 +1,10 @@
 """The world of a scenario with [imported]. Nothing runs in it: its records come from another system's traffic."""
 
+from collections.abc import Iterable
 from dataclasses import asdict
 from datetime import UTC, datetime
+
+import numpy as np
 
 from roamcast.emulation.clocks.manifest import clock_manifest
 from roamcast.emulation.rundir import RunDirectory
@@ -10,7 +13,7 @@ from roamcast.emulation.worlds.base import Notify, Report
 from roamcast.experiments.imported import reading, receivers
 from roamcast.experiments.imported.network import Network
 from roamcast.experiments.imported.records import HostRecords
-from roamcast.experiments.imported.traffic import ExperimentError, Subscription, Traffic
+from roamcast.experiments.imported.traffic import ExperimentError, Publication, Reception, Subscription, Traffic
 from roamcast.mobility import Movement, lint
 from roamcast.mobility.io.tables.times import MIN_UNIX_TIME
 from roamcast.node.filters import Filter
@@ -143,10 +146,11 @@ def _start(scenario: Scenario, traffic: Traffic) -> float:
 def _move_into_run(traffic: Traffic, start: float, duration: float) -> None:
     """Count the times from `start` (s), and remove the rows outside the run. Raises ExperimentError if none is left."""
 
-    def run_time(time: float) -> float:
-        return round(time - start, 6)
+    def run_times(times: Iterable[float]) -> list[float]:
+        shifted: list[float] = (np.fromiter(times, float) - start).round(6).tolist()
+        return shifted
 
-    is_inside = [0 <= run_time(publication.time) <= duration for publication in traffic.publications]
+    is_inside = [0 <= time <= duration for time in run_times(row.time for row in traffic.publications)]
     if not all(is_inside):
         times = [publication.time for publication in traffic.publications]
         spans = f"the run covers {placement.span(start, start + duration)}"
@@ -156,9 +160,10 @@ def _move_into_run(traffic: Traffic, start: float, duration: float) -> None:
             raise ExperimentError(f"{spans}; {hint}")
         traffic.warn(f"{is_inside.count(False):,} publications are left out: {spans}", hint)
         traffic.keep(is_inside)
-    traffic.publications = [row._replace(time=run_time(row.time)) for row in traffic.publications]
-    receptions = (row._replace(time=run_time(row.time)) for row in traffic.receptions)
-    traffic.receptions = [row for row in receptions if row.time <= duration]
-    traffic.subscriptions = [
-        row._replace(start=run_time(row.start), end=run_time(row.end)) for row in traffic.subscriptions
-    ]
+    sent = zip(run_times(row.time for row in traffic.publications), traffic.publications, strict=True)
+    traffic.publications = [Publication(time, *row[1:]) for time, row in sent]
+    received = zip(run_times(row.time for row in traffic.receptions), traffic.receptions, strict=True)
+    traffic.receptions = [Reception(time, *row[1:]) for time, row in received if time <= duration]
+    for index, row in enumerate(traffic.subscriptions):
+        since, until = run_times((row.start, row.end))
+        traffic.subscriptions[index] = row._replace(start=since, end=until)

@@ -368,12 +368,13 @@ def record_import(
     """Write the run directory of `import_run`, whose other arguments are the `options`. `notify` gets what was read."""
     from roamcast.experiments.imported import scenario as scenarios
     from roamcast.experiments.imported.world import ImportedWorld
+    from roamcast.util.garbage_collection import paused_gc
 
     layers = []
     if scenario is not None:
         layers = scenario._layers if isinstance(scenario, Scenario) else _read_layers(_locate(scenario))
     given = {scenarios.key_of(name): value for name, value in options.items() if value is not None}
-    with tempfile.TemporaryDirectory() as scratch:
+    with tempfile.TemporaryDirectory() as scratch, paused_gc():
         resolved, traffic = scenarios.derive(layers, _plain({**given, **values}), Path(scratch))
         path = None if out is None else Path(out).expanduser()
         return runner.run(resolved, path, notify=notify, world=ImportedWorld(traffic))
