@@ -18,7 +18,7 @@ from tests.support.fault_network import FaultNetwork, Watcher
 STEPS = 8
 KEYS = "valve", "mode"
 LARGE = 60_000  # bytes of an event that takes much of a short contact
-BACKLOG = 6  # such events, which take several contacts
+BACKLOG = [LARGE] * 3 + [3 * LARGE]  # bytes of events that take several contacts; so does the last one alone
 SLOW_RATE = 100e3  # bit/s
 SLOW_CONTACT = 6.0  # s, which on such links allow for a few round trips over three hops
 RECOVERY_TIME = 90.0  # s in a connected network
@@ -215,8 +215,8 @@ class History:
         net.end(self.last, *how)
         self.publish(0)
         if not self.is_slow and self.rng.random() < 0.2:
-            for _ in range(BACKLOG):
-                net.publish(0, size=LARGE)
+            for size in BACKLOG:
+                net.publish(0, size=size)
         while True:
             net.run(self.rng.uniform(*ABSENCE))
             net.start(self.last)
