@@ -143,7 +143,7 @@ async def test_a_circle_through_hidden_uplinks_ends_and_later_messages_come_once
     copies = [site.seen().count("next") for site in sites]
     assert min(copies) >= 1
     if retain:  # the versions end such a circle during the first hold, which leaves no evidence
-        assert max(copies) <= 2 * TRIAL_LAPS
+        assert max(copies) <= 1 + 2 * TRIAL_LAPS  # the message itself, and the laps in each direction
     else:
         assert max(copies) <= (1 if qos else brokers)
 
