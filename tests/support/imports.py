@@ -64,9 +64,7 @@ def _states(uptime, hosts):
     late = set(hosts) - set(uptime.loc[uptime["up"] == 0, "node"])
     rows = [(0.0, host, "down") for host in sorted(late)]
     rows += [(row.up, row.node, "up") for row in uptime.itertuples()]
-    # A table has no outage without a length, which a restart makes if it cuts a planned stop short.
-    restarts_at_once = uptime["down"] == uptime.groupby("node")["up"].shift(-1)
-    ended = uptime.assign(down=(uptime["down"] - 1e-6 * restarts_at_once).round(6)).dropna(subset="cause")
+    ended = uptime.dropna(subset="cause")
     rows += [(row.down, row.node, {"crash": "crash", "stop": "shutdown"}[row.cause]) for row in ended.itertuples()]
     return pd.DataFrame(sorted(rows), columns=["time", "host", "state"])
 

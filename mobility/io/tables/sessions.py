@@ -1,7 +1,8 @@
 """Turns one host's changes of state, or its periods, into the sessions in which it is up."""
 
 import math
-from collections.abc import Iterable, Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby, pairwise
 from operator import attrgetter
 from typing import NamedTuple
@@ -48,6 +49,7 @@ def from_changes(source: Source, changes: Iterable[Change], was_up: bool = False
     )
     since = -math.inf if begins_up else None
     sessions = []
+    departures = {}
     open_faults = 0  # they may overlap, unlike states
     for rows in instants:
         time = rows[0].time
@@ -55,6 +57,7 @@ def from_changes(source: Source, changes: Iterable[Change], was_up: bool = False
         open_faults = max(open_faults + words.count("faultstart") - words.count("faultend"), 0)
         if _is_both(rows):  # whichever came first, the host is then as it was
             source.count("hosts down and up within one instant")
+            departures[time] = _ending(rows)
         elif not IS_UP[words[0]]:
             if since is not None:
                 sessions.append(Period(since, time, _ending(rows)))
@@ -65,7 +68,23 @@ def from_changes(source: Source, changes: Iterable[Change], was_up: bool = False
             source.guess(f"boots without a shutdown are outages of {UNLOGGED_OUTAGE:g} s", "add the shutdowns")
             sessions.append(Period(since, time - UNLOGGED_OUTAGE))
             since = time
-    return sessions if since is None else [*sessions, Period(since, math.inf)]
+    if since is not None:
+        sessions.append(Period(since, math.inf))
+    return _split_at_restarts(sessions, departures)
+
+
+def _split_at_restarts(sessions: Iterable[Period], departures: Mapping[float, Ending | None]) -> list[Period]:
+    """Return the sessions, with a restart wherever a host stops or crashes within one, by time (s).
+
+    A plain "down" without a length is none, because it may only tell that the host could not be reached.
+    """
+    times = sorted(time for time, ending in departures.items() if ending)
+    parts = []
+    for start, end, ending in sessions:
+        restarts = times[bisect_right(times, start) : bisect_left(times, end)]
+        for since, until in pairwise([start, *restarts, end]):
+            parts.append(Period(since, until, ending if until == end else departures[until]))
+    return parts
 
 
 def _is_both(rows: Sequence[Change]) -> bool:
@@ -96,7 +115,7 @@ def from_periods(source: Source, host: str, rows: Sequence[Stated]) -> list[Peri
             if sessions and sessions[-1].end == start:
                 start = sessions.pop().start
             sessions.append(Period(start, end, _ending(departures.get(end, ()))))
-    return sessions
+    return _split_at_restarts(sessions, {time: _ending(own) for time, own in departures.items()})
 
 
 def _refuse_overlapping_sessions(source: Source, host: str, sessions: Sequence[Span[bool]]) -> None:

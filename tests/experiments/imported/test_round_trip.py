@@ -13,6 +13,7 @@ SAME = """expected delivered delivered_late ratio bound ratio_to_bound expected_
     interruptions interruption_median interruption_worst interruption_worst_min interruption_worst_max interruption_time
     availability host_churn link_churn returns return_ratio node_down twice unsubscribed""".split()
 PAIR = ["source", "published", "node", "client", "node_down", "delivered", "bound", "in_time", "latency", "distance"]
+UPTIME = ["node", "up", "down", "cause"]
 INTERRUPTION = ["source", "node", "began", "ended", "seconds_min", "seconds_max", "lost_pairs", "delayed_pairs"]
 
 
@@ -46,7 +47,7 @@ def test_an_exported_run_has_the_same_results_when_imported(seed, tmp_path):
     assert own.numbers["expected_all"] > 0
     assert rows(again, "outcomes", PAIR) == rows(own, "outcomes", PAIR)
     assert rows(again, "interruptions", INTERRUPTION) == rows(own, "interruptions", INTERRUPTION)
-    assert rows(again, "uptime", ["node", "up", "cause"]) == rows(own, "uptime", ["node", "up", "cause"])
+    assert rows(again, "uptime", UPTIME) == rows(own, "uptime", UPTIME)
     expected = {key: own.numbers[key] for key in SAME}
     assert {key: again.numbers[key] for key in SAME} == pytest.approx(expected, nan_ok=True)
     assert not measured(again) & {"bytes_per_delivery", "hops_mean", "repairs", "recovered_in_time", "lost_radio"}

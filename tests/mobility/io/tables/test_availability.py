@@ -254,6 +254,25 @@ def test_outages_without_a_length_are_no_sessions(read):
     assert read("node,down,up\nann,40,40") == {"ann": [(-inf, inf)]}
 
 
+@pytest.mark.parametrize(
+    "header, rows",
+    [
+        ("time,node,state", "10,ann,up 40,ann,shutdown 40,ann,up 55,ann,crash 55,ann,boot 70,ann,down"),
+        ("node,up,down,cause", "ann,10,40,shutdown ann,40,55,crash ann,55,60, ann,60,70,"),
+        ("node,start,end,state,cause", "ann,10,70,up, ann,40,40,down,shutdown ann,55,55,down,crash ann,60,60,down,"),
+    ],
+)
+@pytest.mark.parametrize("step", [1, -1])
+def test_a_stop_or_a_crash_without_downtime_is_a_restart(tmp_path, header, rows, step):
+    (tmp_path / "log").write_text("\n".join([header, *rows.split()[::step]]))
+    sessions = availability.read(tmp_path / "log", Options()).sessions
+    assert sessions == {"ann": [(10, 40, "stop"), (40, 55, "crash"), (55, 70, None)]}
+
+
+def test_a_host_that_is_down_stays_so_if_it_boots_and_crashes_at_once(read):
+    assert read("10 ann down\n20 ann boot\n20 ann crash\n30 ann up") == {"ann": [(-inf, 10), (30, inf)]}
+
+
 def test_one_duration_that_equals_the_time_since_the_previous_row_still_counts_forward(read):
     assert read("time,node,state,duration\n0,ann,up,120\n5,ann,down,5") == {"ann": [(0, 5), (10, 120)]}
 
