@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -64,6 +65,7 @@ EXTENDED_PROGRAMS = (
     "qemu-arm",
 )
 STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
+COMPILE = (sys.executable, "-P", "-m", "roamcast.cli", "compile")
 REGRESSION_CHECK = (sys.executable, "-m", "tests.baseline")
 # Tracing makes simulations two or three times slower and disturbs real-time tests. Coverage is therefore measured only
 # on request, over the default tier's tests of these packages.
@@ -191,11 +193,9 @@ def run(args: Arguments) -> int:
         if tier.extra:
             extras.require(tier.extra)
         markers = _prepare(tier)  # may ask a question, so it precedes the minutes of checks
-        if tier.checks and not _run_static_checks():
-            return 1
         if tier.checks and args.others:
             print("regression check: skipped because of the arguments for pytest; --regression runs it", flush=True)
-        elif tier.checks and subprocess.call(REGRESSION_CHECK) != 0:
+        if tier.checks and not (_run_static_checks() if args.others else _run_all_checks()):
             return 1
         options += ["-m", markers, *tier.options]
     if args.histories:
@@ -232,6 +232,21 @@ def _describe_mininet_job() -> str:
     else:
         return "Mininet-WiFi: set up, so its job runs beside the simulator's"
     return f"Mininet-WiFi: NOT TESTED, because it is not set up here. {remedy} {uml.EFFORT}."
+
+
+def _run_all_checks() -> bool:
+    """Run the static checks and the regression check, and return whether all passed.
+
+    Another core meanwhile makes the compiled build, which speeds up the regression check, and which the tests need.
+    """
+    from roamcast.cli.compiler import build
+
+    with ThreadPoolExecutor() as pool:
+        compiling = None if build.missing_tools() else pool.submit(subprocess.call, COMPILE)
+        passed = _run_static_checks()
+    if not passed or (compiling and compiling.result() != 0):
+        return False
+    return subprocess.call(REGRESSION_CHECK) == 0
 
 
 def _run_static_checks() -> bool:

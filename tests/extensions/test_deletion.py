@@ -62,7 +62,7 @@ def whole():
     return digests(ROOT)
 
 
-@pytest.fixture(scope="module", params=[*((name,) for name in EXTENSIONS), EXTENSIONS], ids="+".join)
+@pytest.fixture(scope="module", params=[EXTENSIONS, *((name,) for name in EXTENSIONS)], ids="+".join)
 def deleted(request):
     return request.param
 
@@ -91,12 +91,14 @@ def test_a_scenario_of_the_core_is_checked(copy):
     assert "park-30: OK" in done.stdout
 
 
+@pytest.mark.expensive_after(1)
 def test_a_run_with_planned_stops_is_measured(copy):
     done = roamcast(copy, "run park-churn --measure --set run.duration=40 --set churn.crash_share=0")
     assert done.returncode == 0, done.stderr
     assert "Safety holds" in done.stdout
 
 
+@pytest.mark.expensive_after(1)
 @needs_netns
 @pytest.mark.real_time
 def test_nodes_deliver_in_namespaces(copy):

@@ -16,12 +16,17 @@ from tests.support.checkout import ROOT, copy_checkout, relative
 
 _PAPERS = "colored_tree exchange fixed_tree gossip optimize routing stabilizing".split()
 _DEPLOYMENT = "commands/test_radio.py fleet/device fleet/management mqtt radio test_systemd_unit.py".split()
+_PROGRAMS = (
+    *(f"tests/extensions/deployment/{name}" for name in _DEPLOYMENT),
+    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output status sub".split()),
+)
+# The code that uses most of the standard library, from which a later Python may remove something.
+SYSTEM_TESTS = ("tests/node/client", "tests/node/host", "tests/node/wire", *_PROGRAMS)
 TESTS = (
     "tests/node",
     *(f"tests/extensions/papers/{name}" for name in _PAPERS),
     *(f"tests/extensions/rivals/{name}" for name in ("protocols", "test_flooding.py", "test_mpr_flooding.py")),
-    *(f"tests/extensions/deployment/{name}" for name in _DEPLOYMENT),
-    *(f"tests/cli/commands/test_{name}.py" for name in "journal node pub pub_sub_output status sub".split()),
+    *_PROGRAMS,
 )
 TEST_PACKAGES = "pytest pytest-timeout hypothesis pydantic tomli-w numpy scipy".split()
 ABSENT_PACKAGES = ("pandas", "pyarrow", "orjson", "scapy", "shapely", "pyproj")

@@ -1,4 +1,4 @@
-"""A real, unoptimized build of a copy of the checkout."""
+"""A copy of the checkout with its compiled build, or with an unoptimized one if that is not current."""
 
 import fcntl
 import json
@@ -64,7 +64,11 @@ def built(tmp_path_factory) -> Path:
     checkout = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "compiled"
     with checkout.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        roamcast(checkout if checkout.exists() else copy_checkout(checkout, *FOLDERS), "compile")
+        if not checkout.exists():
+            copy_checkout(checkout, *FOLDERS)
+            if compiled.current_modules():
+                shutil.copytree(compiled.BUILD, checkout / "build/compiled")
+        roamcast(checkout, "compile")
     return checkout
 
 

@@ -14,7 +14,6 @@ from roamcast.extensions.deployment.fleet import device_package
 from tests.support import device_python
 from tests.support.checkout import ROOT
 
-PYTHONS = (device_package.PYTHON, "3.15")
 IMPORT_ALL = """
 import importlib, pkgutil, roamcast
 for module in pkgutil.walk_packages(roamcast.__path__, "roamcast."):
@@ -91,8 +90,16 @@ def test_the_wheel_replaces_that_of_another_version(tmp_path):
 
 @pytest.mark.extended
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("version", PYTHONS)
-def test_the_package_and_its_tests_work_on_this_python(version, tmp_path):
+@pytest.mark.expensive_after(2)
+@pytest.mark.parametrize(
+    ("version", "tests", "least_passed"),
+    [
+        pytest.param(device_package.PYTHON, device_python.TESTS, 3000, id="oldest"),
+        pytest.param("3.15", device_python.SYSTEM_TESTS, 1000, id="newest, system"),
+        pytest.param("3.15", device_python.TESTS, 3000, id="newest"),
+    ],
+)
+def test_the_package_and_its_tests_work_on_this_python(version, tests, least_passed, tmp_path):
     programs = device_python.install(version, tmp_path)
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYTEST"))}
 
@@ -112,6 +119,6 @@ def test_the_package_and_its_tests_work_on_this_python(version, tmp_path):
 
     device_python.make_tree(tmp_path / "tree")
     options = ["-p", device_python.__name__, "--hypothesis-seed=0"]
-    tested = run("python", "-m", "pytest", *options, *device_python.TESTS, cwd=tmp_path / "tree")
+    tested = run("python", "-m", "pytest", *options, *tests, cwd=tmp_path / "tree")
     assert tested.returncode == 0, tested.stdout[-20_000:] + tested.stderr
-    assert int(re.search(r"(\d+) passed", tested.stdout)[1]) > 3000, "most tests must not be skipped"
+    assert int(re.search(r"(\d+) passed", tested.stdout)[1]) > least_passed, "most tests must not be skipped"
