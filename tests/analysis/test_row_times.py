@@ -30,6 +30,7 @@ def tables(tmp_path_factory):
     return analyse_run(runner.run(scenario, tmp_path_factory.mktemp("times") / "run")).tables
 
 
+@pytest.mark.extended
 @pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(
     ("table", "columns"),

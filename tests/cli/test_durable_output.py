@@ -110,6 +110,7 @@ def test_a_full_output_keeps_whole_events_and_the_next_start_brings_the_rest(sub
     assert written() == list(range(BACKLOG))
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize("torn", [b'{"ev', b'{"event": "1.2.3", "attri', b"\0" * 50], ids=["start", "middle", "zeros"])
 def test_a_file_gets_each_event_once_after_a_power_cut(sub, tmp_path, torn):
     """The cut has torn the last line, and has taken the checkpoint back."""

@@ -212,7 +212,7 @@ def run_with_signal(name: str, where: str) -> tuple[int, str]:
     return ended.returncode, ended.stderr
 
 
-@pytest.mark.extended_after(6)
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
 @pytest.mark.parametrize(
     "where", ["in_a_finalizer", "in_a_bare_except", "as_a_failed_optional_import", "while_pandas_loads", "twice"]

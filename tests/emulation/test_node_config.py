@@ -160,8 +160,8 @@ def test_validation_of_every_combination_matches_the_design():
             assert (not any(NodeConfig(**chosen | more).conflicts())) == is_compatible(**chosen | more), chosen | more
 
 
+@pytest.mark.expensive_after(142)
 @pytest.mark.extended_after(1)
-@pytest.mark.expensive_after(28)
 @pytest.mark.parametrize(("one", "other"), list(combinations(CHOICES, 2)))
 def test_both_files_and_the_node_validate_every_pair_alike(one, other, tmp_path):
     for pair in product(CHOICES[one], CHOICES[other]):

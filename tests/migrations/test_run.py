@@ -200,6 +200,7 @@ def test_spark_reads_the_records_and_the_frames_of_all_releases(spark, tmp_path)
     assert (done.returncode, "warning" in done.stdout + done.stderr) == (0, False)
 
 
+@pytest.mark.extended
 def test_captures_decode_by_the_schema_that_their_run_carries(current):
     """This code knows neither the version of the datagrams nor the name of their message."""
     schema = json.loads((current / SCHEMA_FILE).read_bytes())

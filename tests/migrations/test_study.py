@@ -29,6 +29,7 @@ from tests.support.stored import archives, name_of, tiered, unpack, version_of
 
 ARCHIVES = archives("study")
 EARLIER = [archive for archive in ARCHIVES if version_of(archive) < TABLES.version]
+ENDS_FIRST = [EARLIER[-1], *EARLIER[:-1]]  # CI takes the newest and the oldest
 WITH_TABLES = [archive for archive in EARLIER if version_of(archive)]
 # From version 22 on, an archive has only a study without records, and `disruptions` have replaced `outages`.
 WITH_RECORDS = [archive for archive in WITH_TABLES if version_of(archive) < 22]
@@ -113,14 +114,16 @@ def assert_whole(archive, stored, path):
         assert results.to_pandas("tree_state")["repairing"].notna().all()
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("archive", WITH_TABLES, ids=name_of)
 def test_a_study_without_records_says_so(archive, stored):
     with pytest.raises(roamcast.AnalysisError, match="kept no records"):
         roamcast.load(stored / "study/tables").to_pandas("published")
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
-@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.parametrize("archive", ENDS_FIRST, ids=name_of)
 def test_explain_repeats_a_run_and_warns_of_the_new_code(archive, stored, tmp_path):
     done = here("explain", stored / "study", "disruptions", "--where", "range=100", "--seed", "1", cwd=tmp_path)
     assert "disruption-1" in done.stdout
@@ -135,8 +138,9 @@ def test_explain_finds_the_disruptions_in_kept_records(archive, stored, tmp_path
     assert "Simulating" not in done.stderr
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
-@pytest.mark.parametrize("archive", EARLIER, ids=name_of)
+@pytest.mark.parametrize("archive", ENDS_FIRST, ids=name_of)
 def test_the_commands_compare_plot_and_serve_it(archive, stored, tmp_path):
     compared = here("compare", stored / "study", "--metric", "all", "--out", "all.html", cwd=tmp_path)
     assert compared.returncode == 0, compared.stderr
@@ -211,6 +215,7 @@ def test_a_sweep_or_an_analysis_into_it_is_refused_with_a_way_that_works(archive
     assert both.charts()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("archive", tiered(EARLIER), ids=name_of)
 def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive, stored, fresh, tmp_path):
     old, new = roamcast.load(stored / "study"), roamcast.load(fresh)
@@ -233,6 +238,7 @@ def test_a_new_warehouse_takes_all_of_it_and_keeps_two_definitions_apart(archive
     assert roamcast.load(tmp_path / "all").where(study=roamcast.load(tmp_path / "all").runs[0].study).chart("ratio")
 
 
+@pytest.mark.extended
 def test_only_the_definitions_that_differ_between_the_loaded_runs_are_kept_apart(tmp_path):
     by_version = {version_of(archive): archive for archive in ARCHIVES}
     studies = [unpack(by_version[version], tmp_path / str(version)) / "study" for version in (13, 16, 18)]

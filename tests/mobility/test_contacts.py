@@ -56,7 +56,7 @@ def test_agree_with_bonnmotion_linkdump(name, radius):
     assert (np.diff(contacts.up) >= 0).all()
 
 
-@pytest.mark.expensive_after(9)
+@pytest.mark.expensive_after(10)
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize("name", NAMES)
 def test_agree_with_bonnmotion_statistics(name):
@@ -205,6 +205,7 @@ def test_contacts_agree_with_the_distance_at_every_closest_approach(movement, ra
                     assert not strictly, (i, j, t, distance)
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 def test_the_spatial_index_misses_no_contact():
     """Compare with pairwise distances at 300 instants, and with the contacts of 60 pairs computed in isolation."""

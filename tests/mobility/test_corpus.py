@@ -115,6 +115,7 @@ def test_an_export_has_the_points_of_the_gpx_file(source, export, options, toler
         assert "step" in options or (a.times == b.times).all()
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("suffix", ["omnet.anim", "shawn.xml", "gpsdat.txt"])
 def test_a_sumo_export_moves_like_the_floating_car_data(suffix):
     source = read("fcd/sumo20_newyork_xy.fcd.xml.gz")

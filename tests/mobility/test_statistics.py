@@ -49,6 +49,7 @@ def bonnmotions_partitions(movement: Movement, found: statistics.Network) -> flo
     return late.over_time(late.partitions).mean
 
 
+@pytest.mark.expensive_after(7)
 @pytest.mark.extended_after(4)
 @pytest.mark.parametrize("radius", RANGES)
 @pytest.mark.parametrize("name", [*MOVING, "static20"])

@@ -88,6 +88,7 @@ def test_the_run_directory_is_complete(park):
         assert len(list(pcap.read(park / "captures" / f"{host}.pcap"))) > 100
 
 
+@pytest.mark.extended
 def test_traffic_records_cover_the_whole_run_and_match_the_captures(chain, park):
     """The bytes that each node sent and received must match exactly, including the last second."""
     for directory in (chain, park):

@@ -22,6 +22,7 @@ def content(scenario):
     return scenario.names, scenario.movement().positions(30).tolist(), scenario.downtime(), log, links
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize("name", WRITERS)
 def test_all_kinds_are_read_from_each_container_and_again_from_the_run(tmp_path, name):

@@ -83,6 +83,7 @@ def test_older_and_simple_blocks_of_pcapng_are_read(tmp_path, kind):
     assert [row["time"] is None for row in actual] == [kind == 3] * len(BEATS)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("form", [build.pcap, build.pcapng])
 def test_a_truncated_capture_keeps_the_earlier_packets(tmp_path, form):
     data = form(frames())
@@ -155,6 +156,7 @@ def test_splitting_ignores_a_capture_inside_packets(tmp_path):
     assert len(rows(path)) == 60
 
 
+@pytest.mark.extended
 @settings(
     max_examples=examples(150),
     deadline=None,

@@ -13,6 +13,8 @@ from tests.analysis.support import small_study
 from tests.analysis.support.simulated import simulate
 from tests.support.command import here
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def study(tmp_path_factory):
@@ -64,7 +66,6 @@ def test_the_rows_are_those_of_the_built_in_metrics(results):
     assert set(runs[keys[2]]) == {1}
 
 
-@pytest.mark.extended
 def test_a_start_up_counts_only_on_request(tmp_path):
     run = simulate(tmp_path, {}, [[0, 0], [100, 0], [5000, 0]])  # The last host never joins.
     analyse_run(run)
@@ -119,7 +120,6 @@ def test_meters_agree_with_the_positions(results):
     assert run.to_pandas("outcomes")["meters"].max() > 150
 
 
-@pytest.mark.extended
 def test_delivery_over_meters(results, spark):
     near = rows(results, "outcomes", "not local and not node_down and 100 <= meters < 150")
     points = results.chart("ratio", over="meters").points.set_index(["line", "x"])
@@ -127,7 +127,6 @@ def test_delivery_over_meters(results, spark):
     assert points.loc[("reconcile=informed", "100 to 150"), "mean"] == pytest.approx(expected)
 
 
-@pytest.mark.extended
 def test_the_commands_write_figures_and_a_table(study, tmp_path):
     for options in (["--phases"], ["--cdf", "--metric", "repairs.seconds:cause=radio"]):
         here("plot", study, *options, "--out", ".", cwd=tmp_path).check_returncode()

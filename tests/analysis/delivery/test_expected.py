@@ -1,6 +1,7 @@
 """The subscription and uptime indexes agree with a check of every instant."""
 
 import numpy as np
+import pytest
 from hypothesis import given
 
 from roamcast.analysis.delivery.expected import SubscriptionIndex, UptimeIndex
@@ -8,6 +9,7 @@ from tests.analysis.support.chain import columns
 from tests.analysis.support.intervals import FRAME, SPAN
 
 
+@pytest.mark.extended
 @given(FRAME, SPAN)
 def test_overlapping_intervals_of_several_filters(frame, span):
     subscriptions = frame.assign(client="c", hash=(frame.index % 2).astype(str))

@@ -29,8 +29,8 @@ def test_every_cause_is_injected():
 IN_CI = ("held back", "away", "rejected", "full radio", "full channel", "corrupted")
 
 
+@pytest.mark.expensive_after(24)
 @pytest.mark.extended
-@pytest.mark.expensive_after(len(IN_CI))
 @pytest.mark.parametrize("name", dict.fromkeys([*IN_CI, *INJECTIONS]))
 def test_an_injected_cause_is_identified(tmp_path, monkeypatch, name):
     check(INJECTIONS[name], run_injection(INJECTIONS[name], tmp_path / "run", monkeypatch, TIMES))

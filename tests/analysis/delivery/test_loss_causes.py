@@ -133,6 +133,7 @@ def test_the_fate_of_an_event_in_a_stalled_backlog_is_unknown(tmp_path):
     assert reasons(log, tmp_path / "run")["0.1.2"] == "unknown"
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "closed, other, reason",

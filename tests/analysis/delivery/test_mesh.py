@@ -25,6 +25,7 @@ def analysed(folder, positions, node, **tables):
     return analyse_run(folder / "run")
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize(
     ("positions", "node", "tables", "reason", "hops"),
     [

@@ -160,5 +160,6 @@ def test_since_change_counts_from_the_last_closed_tree_link(outcomes):
     assert since_change.dropna().to_dict() == {"0.1.5": 7.0, "0.1.6": 1.0, "0.1.7": 21.0}
 
 
+@pytest.mark.extended
 def test_speed_is_null_without_a_trace(outcomes):
     assert outcomes["speed"].isna().all()

@@ -115,8 +115,8 @@ def test_a_fallen_hosts_episode_lasts_until_it_is_served_again(tmp_path):
     assert [result.numbers[f"budget_lost_{cause}"] for cause in ("subscriber_down", "return", "radio")] == [2, 2, 0]
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
-@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("strategy", ["olsr", "aodv", "adaptive", "shortest_path"])
 def test_an_interruption_is_the_silence_after_a_relays_crash(tmp_path, strategy):
     positions = [[0, 0], [90, 40], [180, 0], [45, -80], [135, -80]]

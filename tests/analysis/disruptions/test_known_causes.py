@@ -133,7 +133,7 @@ def thinned(path, folder, every, through):
     return analyse_run(folder)
 
 
-@pytest.mark.expensive_after(2)
+@pytest.mark.expensive_after(17)
 @pytest.mark.parametrize("every", [0.05, 0.5, 2.5])
 @pytest.mark.parametrize("share", [0.1, 0.8])
 @pytest.mark.extended
@@ -166,6 +166,7 @@ def test_a_host_that_starts_out_of_range_is_in_a_partition(tmp_path):
     assert f"Out of range: host 2 for the first 35.0 s ({lost:.0f} lost)." in Summary.of_run(result).answers[1].text
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(("asked", "pairs"), [(0, 20), (25, 15), (36, 4)])
 def test_a_subscriber_that_begins_down_counts_from_when_the_workload_asks(tmp_path, asked, pairs):

@@ -76,8 +76,8 @@ def assert_replayed(result, snapshots: list) -> int:
     return len(rows)
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended
-@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize("reconciler", RECONCILERS)
 def test_the_times_of_one_repair_equal_a_replay_of_the_real_tables(tmp_path, snapshots, reconciler):
     result = analyse_run(link_break(tmp_path, {"reconcile": reconciler}))

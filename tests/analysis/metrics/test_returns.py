@@ -47,6 +47,7 @@ def test_a_wait_that_the_window_cuts_short_gives_no_time(result):
     assert math.isnan(facts.wait_median)
 
 
+@pytest.mark.extended
 def test_a_return_before_the_window_does_not_count(result):
     assert return_facts(samples(result.tables.read("outcomes")), result.uptime, (13, 19)).returns == 0
 

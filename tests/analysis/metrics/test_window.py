@@ -29,6 +29,7 @@ def test_a_counter_that_rose_only_in_the_warm_up_is_zero():
     assert sums.counters == {"early": 0, "steady": 4}
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("strategy", ["adaptive", "event", "counter_flood"])
 def test_a_burst_in_the_warm_up_changes_no_overhead_metric(strategy):

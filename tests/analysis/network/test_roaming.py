@@ -141,6 +141,7 @@ def test_roaming_clients_count_as_subscribers(result):
     assert result.numbers["lost_handoff"] == 6
 
 
+@pytest.mark.extended
 def test_each_move_has_a_row(result):
     rows = result.moves.to_dict("records")
     assert [(row["broker"], row["at"], row["moved"]) for row in rows] == [(0, 5.0, False), (2, 22.0, True)]

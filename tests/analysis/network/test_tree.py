@@ -79,6 +79,7 @@ def test_check_continues_after_an_invalid_file_and_warns_about_a_short_timer(tmp
     assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001"))
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("end", [2400, 24_000, 28_800, 48_000, 86_400])
 def test_samples_of_a_long_run_do_not_alias_with_time_slots(end):
     slots = pd.DataFrame({"i": 0, "j": 1, "up": np.arange(0, end, 20), "down": np.arange(0, end, 20) + 20})

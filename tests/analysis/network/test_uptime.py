@@ -118,6 +118,7 @@ def test_a_power_cut_is_detected_at_any_traffic_interval(tmp_path, interval):
     assert ("overhead may be too low" in notes) == (interval > 1)
 
 
+@pytest.mark.extended
 def test_clocks_without_an_error_bound_are_named_separately(tmp_path):
     log = field(4, 50.0)
     log.manifest["clocks"][2] |= {"method": "one way", "error": 1.0}
@@ -209,6 +210,7 @@ def test_a_device_that_is_heard_long_after_its_last_record_did_not_go_down(tmp_p
     assert ("host 2's records end" in str(result.notes)) == (departures == 2)
 
 
+@pytest.mark.extended
 def test_a_real_device_without_records_is_not_taken_to_be_up_in_an_emulated_run(tmp_path):
     log = Log(3, 70.0, world="netns")
     log.scenario["hosts"]["2"] = {"interface": "eth1"}

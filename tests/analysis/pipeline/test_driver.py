@@ -167,6 +167,7 @@ def test_an_unwritable_warehouse_gives_one_error(tmp_path):
         analyse_run(path)
 
 
+@pytest.mark.extended
 def test_a_killed_run_of_a_study_is_committed_with_its_origin_its_shorter_window_and_its_findings(tmp_path):
     log = Log(2, 60.0, name="walk", seed=7, warm_up=5.0, grace=1.0, deadline=4.0)
     log.scenario["node"]["order"] = "fifo"

@@ -100,6 +100,7 @@ def test_a_saturated_channel_is_a_warning_with_the_shares_of_airtime_if_the_boun
     assert warning.message.endswith("took {} % of that airtime, and recovery {} %".format(*shares))
 
 
+@pytest.mark.extended
 def test_normal_protocol_events_are_metrics(result):
     assert (result.numbers["links_abandoned"], result.numbers["tables_repaired"]) == (1, 2)
 

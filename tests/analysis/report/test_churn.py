@@ -33,6 +33,7 @@ def pairs(result):
     return result.tables.read("outcomes").to_pandas().query("not local")
 
 
+@pytest.mark.extended
 def test_the_chart_has_each_down_time_and_each_lost_pair(result, page, pairs):
     data = drawn(page, f"{result.run.name}-churn")
     down = data[data["what"] == "down"]

@@ -67,6 +67,7 @@ def test_the_path_follows_the_tree_and_contains_the_failed_hop(result):
             assert next(hop for hop in pairwise(path) if hop not in completed) == (loss["near"], loss["far"])
 
 
+@pytest.mark.extended
 def test_hops_and_deliveries_match_the_records(result, monkeypatch):
     monkeypatch.setattr(event_traces, "MAX_SLOW", 10_000)  # other events are left with their first copies
     events = trace_events(result)[0]["events"]

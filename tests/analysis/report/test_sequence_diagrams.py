@@ -85,6 +85,7 @@ def test_a_step_has_its_time_since_the_break_its_label_and_its_hosts(result):
     assert ("LEAVE", 4, [], (2,)) in steps
 
 
+@pytest.mark.extended
 def test_a_mark_has_its_links_only_for_their_time(result):
     first, second, _ = repairs(result)
     assert first["t"] == round(8 / TICK)

@@ -127,6 +127,7 @@ def test_a_with_clause_may_use_the_name_of_an_unavailable_view(slow_run):
     assert load(slow_run).sql("WITH airtime AS (SELECT 7) SELECT * FROM airtime").collect() == [(7,)]
 
 
+@pytest.mark.extended
 def test_the_first_of_two_deliveries_decides_the_latency(tmp_path, spark):
     log = Log(2, 30.0, deadline=2.0)
     log.up(0, 1)

@@ -21,6 +21,7 @@ def folder(tmp_path_factory):
     return folder
 
 
+@pytest.mark.extended
 def test_an_event_is_shown_with_its_transmissions_and_its_subscribers(folder):
     done = here("explain", "run", "0.1.10", cwd=folder)
     assert done.returncode == 0

@@ -85,6 +85,7 @@ def test_a_stored_run_that_fails_is_no_success(repeat):
     assert "2 stored runs could not be repeated.\nNothing was compared." in done.stdout
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("arguments", "contents", "message"),
     [
@@ -111,6 +112,7 @@ def test_a_study_of_an_earlier_release_and_another_folder_are_refused(repeat, tm
     assert "not the folder of a study" in repeat(folder=".").stderr
 
 
+@pytest.mark.extended
 def test_host_commands_need_consent(repeat, tmp_path):
     file = tmp_path / "got/study-inputs/study/mine.toml"
     file.write_text("hosts.command = ['true']\n" + file.read_text().replace("run = {", "run = { world = 'netns',"))

@@ -120,6 +120,7 @@ def test_contacts_are_csv_and_the_summary_goes_to_stderr(trace):
     assert "Trace: " in done.stderr
 
 
+@pytest.mark.extended
 def test_positions_become_a_contact_trace_with_the_same_statistics(trace):
     format = mobility.format_of(TRACES / "contacts" / "one_s_connectivity.txt")
     convert = ("convert", DRONES, "x.txt", "--to", format)

@@ -108,6 +108,7 @@ def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, mo
     assert not os.listdir(name)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("words", [RUN, COMMAND])
 @pytest.mark.parametrize(
     ("kernel", "fragment"),

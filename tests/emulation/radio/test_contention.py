@@ -11,6 +11,7 @@ from tests.support.medium.contention import in_the_standard, on_the_medium
 NANOSECOND = 1e-9
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.expensive_after(6)
 @pytest.mark.parametrize("start", [0.0, 1e6])  # late in a run, times are rounded more coarsely
 @pytest.mark.parametrize("senders", [1, 2, 5, 20])

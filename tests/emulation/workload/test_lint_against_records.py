@@ -92,7 +92,7 @@ def subscription_intervals(records: list[dict[str, Any]], table: int) -> list[tu
     return found + [(host, begin, math.inf) for host, begin in since.items()]
 
 
-@pytest.mark.extended_after(13)
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_the_records_and_the_warnings_account_for_every_table(seed):
     scenario = topologies.build(tables(random.Random(seed)))

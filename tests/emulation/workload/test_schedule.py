@@ -79,7 +79,7 @@ def test_nothing_is_published_during_off_periods():
     assert max(begins) > 5  # some hosts begin while off
 
 
-@pytest.mark.extended_after(3)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("on", "off", "share"),
     [

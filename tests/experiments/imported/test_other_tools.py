@@ -26,6 +26,7 @@ def by_host(result, role):
     return {host: (delivered[host], expected[host]) for host in expected}
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.real_time
 @pytest.mark.needs("iperf", "dumpcap", "unshare", "tc")

@@ -96,6 +96,7 @@ def test_uptime_and_contacts_add_churn_and_the_bound(tmp_path):
     assert not warnings(result)
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize("zero", [0, 1_800_000_000])
 @pytest.mark.parametrize("radio_range", [None, 100])

@@ -46,6 +46,7 @@ def chosen(name, parts=(), **node):
     return {variant.label: variant.node for variant in advice.suitable_variants(draft, set(parts))}
 
 
+@pytest.mark.extended
 def test_the_remedies_of_the_largest_part_are_tried_and_ranked(results):
     ranked = results.ranking.differences().query("key == 'ratio_all'")
     assert set(ranked["and"]) == {"quicker hellos", "link reports", "default strategy", "shortest paths"}
@@ -56,6 +57,7 @@ def test_the_remedies_of_the_largest_part_are_tried_and_ranked(results):
     assert (results.outcome.reused, results.outcome.done) == (2, 8)
 
 
+@pytest.mark.extended
 def test_it_writes_an_ordinary_study_with_the_same_verdicts(results, folder):
     def verdicts(report):
         return report.differences().set_index(["and", "key"])[["p_holm", "verdict"]].sort_index()

@@ -66,7 +66,7 @@ def assert_travels(study, home, elsewhere):
     return elsewhere / archive_contents.FOLDER
 
 
-@pytest.mark.seeds(1, extended=7, expensive=16)
+@pytest.mark.seeds(1, extended=4, expensive=16)
 def test_any_layout_of_files_travels(tmp_path, seed):
     rng = random.Random(seed)
     home = tmp_path / "home"

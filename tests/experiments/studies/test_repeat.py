@@ -62,6 +62,7 @@ def test_changed_code_is_reported_and_so_are_changed_results(folder):
     assert re.match("warning: .*the code has changed since the sweep, so this run differs", other.stderr)
 
 
+@pytest.mark.extended
 def test_a_changed_or_missing_trace_is_refused(folder):
     shutil.copy(folder / "traces/1.ns_movements", folder / "traces/2.ns_movements")
     changed = here("explain", STUDY, *KEYS, cwd=folder)
@@ -73,6 +74,7 @@ def test_a_changed_or_missing_trace_is_refused(folder):
     assert not (folder / "runs").exists()
 
 
+@pytest.mark.extended
 def test_an_emulated_run_is_not_simulated_in_its_place(folder):
     edit_marker(folder, lambda marker: marker["summary"].update(world="hwsim"))
     assert "--keep captures" in here("explain", STUDY, *KEYS, cwd=folder).stderr

@@ -84,6 +84,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     assert "no event counts" in manifest["notes"][-1]
 
 
+@pytest.mark.expensive_after(14)
 @pytest.mark.extended_after(3)
 @pytest.mark.parametrize(
     "spoiled",

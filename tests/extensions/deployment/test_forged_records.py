@@ -8,7 +8,7 @@ from roamcast.extensions.deployment.collect import collect
 from tests.support.inputs.field_logs import WALK, delivery, node_records, notes, record, with_records, write
 
 
-@pytest.mark.extended_after(3)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("first", [1, 1000], ids=["true ids", "made-up ids"])
 @pytest.mark.parametrize("ahead", [5.0, 500.0, 1e7])
 def test_forged_events_that_outnumber_the_true_ones_move_no_clock(tmp_path, first, ahead):
@@ -53,6 +53,7 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
     return sorted([*(r for r in node_records(0, 1) if r.get("event") != "1.100.40"), one], key=lambda r: r["t"])
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize(("t", "claimed"), [(20.5, 20.5), (42.5, 3.0), (42.5, 1e300), (42.5, 40.0)])
 def test_a_delivery_with_a_reused_id_gets_a_warning(tmp_path, t, claimed):

@@ -43,6 +43,7 @@ def test_an_incarnation_aligned_only_by_an_event_is_reported_and_has_no_bound(tm
     assert [clock["error"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
 
 
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "reason", ["authenticated", "unauthenticated", "key", "forged", "version", "unverified_sender"]
@@ -180,7 +181,7 @@ def test_a_date_suffix_is_reported_as_one_range_of_missing_segments(tmp_path):
     assert "(.2 to .202405011029)" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes)
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("kind", "fields"),
     [

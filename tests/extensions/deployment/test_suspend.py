@@ -99,6 +99,7 @@ def test_the_times_of_a_suspended_host_are_corrected(tmp_path, asleep):
     )
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("sleeper", [0, 1, 2])
 @pytest.mark.parametrize("off", [-0.9, 0.02, 0.5])
 def test_datagrams_measure_a_suspend_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):

@@ -57,6 +57,7 @@ def test_an_absurd_movement_is_refused_until_a_key_explains_it(tmp_path, text, p
     assert len(read(tmp_path, text, **keys)) == 1
 
 
+@pytest.mark.extended_after(10)
 @pytest.mark.parametrize("time_zero", ["first", "file"])
 @pytest.mark.parametrize(
     "text",

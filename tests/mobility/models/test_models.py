@@ -241,7 +241,7 @@ def test_adding_hosts_does_not_change_existing_paths(model):
     assert (model.movement(3, 99, 1).positions(99) == model.movement(7, 99, 1).positions(99)[:3]).all()
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("kind", MODELS.values())
 def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeypatch):
     monkeypatch.setattr("roamcast.mobility.models.model.MAX_STEPS", 5000)

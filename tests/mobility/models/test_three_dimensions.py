@@ -50,6 +50,7 @@ def test_the_mean_leg_in_a_box_is_robbins_constant_in_a_cube_and_that_of_the_rec
     assert mean_leg((800, 1e-3, 500)) == pytest.approx(mean_leg((800, 500)), rel=1e-5)
 
 
+@pytest.mark.extended
 def test_random_waypoint_starts_in_its_steady_state_in_a_high_box():
     sides, speed, pause = (20.0, 30.0, 400.0), (1.0, 9.0), (0.0, 60.0)
     movement = RandomWaypoint(area=sides, speed=speed, pause=pause).movement(1500, 1, seed=4)

@@ -62,10 +62,10 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
     assert not world.of_kind("event_dropped")
 
 
+@pytest.mark.extended_after(36)
 @pytest.mark.expensive_after(5)
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(1, 21))
-@pytest.mark.extended_after(2)
 def test_datagram_loss_loses_no_event_even_if_the_tree_moves(forwarding, seed):
     world = RadioWorld(9, seed=seed, loss=0.15, forwarding=forwarding)
     for row in range(3):
@@ -217,10 +217,10 @@ def expected_filters(world, subscribed, node, to):
     return minimal_cover(filters) if world.config.forwarding == "covering" else filters
 
 
+@pytest.mark.expensive_after(5)
 @pytest.mark.extended
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.expensive_after(2)
 def test_tables_match_the_oracle_after_random_movement(seed, forwarding):
     """Ten hosts move, subscribe, unsubscribe and publish, with 10 % loss and no table digests."""
     world = RadioWorld(10, seed=seed, loss=0.1, forwarding=forwarding, digest=False)
@@ -378,7 +378,7 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
             assert announced.filters == peer.routing.table.filters_of(link)
 
 
-@pytest.mark.seeds(1, expensive=4)
+@pytest.mark.seeds(extended=1, expensive=4)
 def test_a_network_that_a_hostile_neighbor_takes_off_the_tree_still_delivers(seed):
     world = RadioWorld(4, seed=seed)
     world.link(0, 1, 2, 3, 0)

@@ -110,7 +110,7 @@ def forged(rng, tags, depth=0):
     )
 
 
-@pytest.mark.expensive_after(17)
+@pytest.mark.expensive_after(77)
 @pytest.mark.parametrize("chosen", list(combinations()))
 def test_forged_messages_crash_nothing_and_leased_routing_recovers(chosen):
     world = Ring(chosen)

@@ -118,6 +118,7 @@ def simulate(folder, text):
         observe(scenario.model_copy(update={"node": node}), lambda *record: None)
 
 
+@pytest.mark.extended_after(6)
 @pytest.mark.parametrize(
     ("module", "body", "hook", "name"),
     [
@@ -251,6 +252,7 @@ def test_the_clock_of_the_machine_is_refused(tmp_path, clock):
     )
 
 
+@pytest.mark.extended_after(9)
 @pytest.mark.parametrize(
     ("module", "body", "hook"),
     [

@@ -90,6 +90,7 @@ def test_a_thread_sends_an_event_that_exceeds_the_sockets_buffer(node, pool):
         assert pool.submit(client.publish, {"large": True}, LARGE).result(WAIT)
 
 
+@pytest.mark.extended
 def test_a_callback_may_wait_for_another_thread_that_uses_the_client(node, pool):
     answers = []
     with Client(node.socket, on_lost=lambda _: answers.append(pool.submit(client.status).result(WAIT))) as client:

@@ -183,6 +183,7 @@ def test_many_filters_on_the_same_attributes_equal_brute_force(seed, hops, equal
     assert is_empty(index)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("type_of_bound", [float, str])
 def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
     """The sorted bounds span several chunks. A bound that many filters share appears in more than one chunk."""

@@ -277,8 +277,8 @@ def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     assert [note.partition("roamcast: ")[2] for note in notes] == ([reported] if reported else [])
 
 
+@pytest.mark.expensive_after(8)
 @pytest.mark.extended
-@pytest.mark.expensive_after(4)
 @pytest.mark.parametrize(
     ("text", "flags", "expected"),
     [

@@ -49,7 +49,7 @@ def test_acknowledged_events_survive_a_kill(node, tmp_path):
     assert read_after_a_restart(node, tmp_path) == (sent, [])
 
 
-@pytest.mark.expensive_after(2)
+@pytest.mark.expensive_after(3)
 @pytest.mark.extended
 @pytest.mark.parametrize("offset", [0, 200, 1024, 8192])
 def test_a_damaged_database_is_set_aside_and_reported(node, tmp_path, offset):

@@ -53,6 +53,7 @@ def after_an_outage(time_scale=1.0, wait=WAIT, **config):
     return received
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("config", [*BACKFILLING, *GOSSIPING, *CARRYING], ids=str)
 def test_a_late_event_reaches_those_who_had_subscribed_at_its_publication_unless_it_has_expired(config):
     assert after_an_outage(**config) == {"always": {1, 3}, "just before": {1, 3}, "just after": set()}

@@ -22,7 +22,7 @@ def publish_for_a_minute(world, node, **options):
         world.run(10.0)
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("returns_to", [1, 3])
 @pytest.mark.parametrize(("publisher", "subscriber"), [(0, 4), (4, 0)])
 @pytest.mark.parametrize("away", [(4, 3), (0, 1)], ids=["leaf", "leader"])
@@ -35,6 +35,7 @@ def test_either_end_may_leave_and_return_anywhere(publisher, subscriber, away, r
     assert world.numbers(subscriber) == MINUTE
 
 
+@pytest.mark.expensive_after(10)
 @pytest.mark.extended
 @pytest.mark.parametrize(("publisher", "subscriber"), [(0, 3), (3, 0)])
 @pytest.mark.parametrize(
@@ -122,7 +123,7 @@ def test_a_short_outage_resends_no_old_events():
     assert not world.sent("LATE")
 
 
-@pytest.mark.expensive_after(7)
+@pytest.mark.expensive_after(21)
 @pytest.mark.extended
 @pytest.mark.parametrize("carry", ["none", "epidemic", "spray_and_wait"])
 @pytest.mark.parametrize("seed", range(8))

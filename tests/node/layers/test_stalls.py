@@ -54,6 +54,7 @@ def count(sent, kind, since):
     return sum(at >= since and type(getattr(message, "message", message)) is kind for at, _, message in sent)
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize(("source", "sink"), [(0, 2), (2, 0)])
@@ -194,6 +195,7 @@ def test_an_irregular_stream_never_stalls_but_a_regular_one_does_at_its_end(monk
     assert len(stalls) == 2
 
 
+@pytest.mark.extended
 def test_the_siblings_of_a_crashed_child_keep_their_parent_although_its_radio_is_busy_with_retries():
     world = radio_world(4)
     world.cut((1, 2))

@@ -72,6 +72,7 @@ def test_carrying_does_not_fill_a_slow_channel(seed):
     assert numbers["latency_mean"] < 0.5
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("tree", ["maodv", "fixed"])
 def test_a_late_subscriber_gets_the_retained_value(tree):
     overrides = {"workload.publish": [VALVE], "node.tree": tree}
@@ -99,6 +100,7 @@ def test_a_restarted_subscriber_gets_the_value_again():
     assert result["numbers"]["twice"] == 0
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("device", [0, 1])
 def test_roaming_clients_publish_and_receive_large_retained_events(device):
     overrides = {"workload.publish": [VALVE | {"payload": 262144}], "workload.roam": [device]}

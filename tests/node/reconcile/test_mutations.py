@@ -10,8 +10,8 @@ from tests.node.support.reconcile.faulty_reconcilers import MUTANTS
 RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
 
 
+@pytest.mark.expensive_after(12)
 @pytest.mark.extended_after(5)
-@pytest.mark.expensive_after(11)
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=pytest.mark.expensive) if name in RARE else name for name in MUTANTS]
 )

@@ -14,6 +14,7 @@ FORGERIES = {  # from a genuine event of publisher 0, and one that the attacker 
 }
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("signatures", [True, False], ids=["signed", "control"])
 @pytest.mark.parametrize("forgery", FORGERIES)
 def test_an_impersonated_event_is_delivered_only_without_signatures(forgery, signatures):

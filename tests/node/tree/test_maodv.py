@@ -560,6 +560,7 @@ def test_the_tree_recovers_from_arbitrary_messages(messages, seed):
     world.settle(30)
 
 
+@pytest.mark.extended
 def test_a_flood_of_joins_and_offers_is_bounded():
     world = converged(LINE)
     tree = world.nodes[2].tree

@@ -107,6 +107,7 @@ cbor_values = st.recursive(
 )
 
 
+@pytest.mark.extended
 @given(
     st.lists(
         st.one_of(

@@ -39,6 +39,7 @@ def two_restarts(catch_up):
     }
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.parametrize(("catch_up", "delivered"), [(False, 2), (True, 4)])
 def test_the_bound_holds_the_events_whose_subscriber_returns_before_the_deadline(tmp_path, catch_up, delivered):
     numbers = analyse_run(runner.run(topologies.build(two_restarts(catch_up)), tmp_path / "run")).numbers

@@ -68,6 +68,7 @@ def expensive(*values):
     return pytest.param(*values, marks=pytest.mark.expensive)
 
 
+@pytest.mark.expensive_after(13)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "node",
@@ -111,6 +112,7 @@ def test_damage_to_the_advertisement_table_alone_is_seen(tmp_path):
     assert verdicts(found) == [NEVER]
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), expensive(LEASED, HEALED)])
 def test_the_entries_of_a_roaming_device_are_checked(tmp_path, node, verdict):
@@ -207,6 +209,7 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     assert any(note.startswith("faults[2] corrupted no host") for note in found.notes)
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("node, host", [({}, 2), ({"strategy": "hierarchical"}, 0), (ADVERTISED, 0)])
 def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):

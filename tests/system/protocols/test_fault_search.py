@@ -18,7 +18,7 @@ from tests.support.fault_search import History, broken_rule
 MAX_SEEDS = 400
 
 
-@pytest.mark.seeds(6, extended=60, expensive=2000)
+@pytest.mark.seeds(2, extended=60, expensive=2000)
 def test_no_history_breaks_a_rule(seed):
     History(seed).run()
 

@@ -31,6 +31,7 @@ def receivers(records):
     return Counter(node for _, node, _ in records["delivered"])
 
 
+@pytest.mark.expensive_after(4)
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "settings",
@@ -55,6 +56,7 @@ def test_exactly_the_hosts_within_the_limit_are_expected_and_served(settings):
     assert not records["gap"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("payload", [10, 4000])
 def test_on_the_tree_one_hop_reaches_all_radio_neighbors(payload):
     metrics, records = run(scenario([*CELL, [200, 0]], max_hops=1, payload=payload))

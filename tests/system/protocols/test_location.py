@@ -13,8 +13,8 @@ SHORT = {"run.duration": 24, "run.warm_up": 9, "run.deadline": 3}
 EAST = [150, -10, 250, 10]  # contains host 2 of the chain
 
 
+@pytest.mark.expensive_after(14)
 @pytest.mark.extended_after(1)
-@pytest.mark.expensive_after(8)
 @pytest.mark.parametrize(
     ("workload", "pairs"),
     [

@@ -28,6 +28,7 @@ def clique_scenario(folder: Path, presence: list, **tables) -> topologies.Scenar
     return topologies.build({"run": run, "mobility": {"trace": "t.movements"}} | tables, folder / "s.toml")
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
 def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):

@@ -15,6 +15,7 @@ radio.range = 150
 """
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("command", ["check", "run"])
 def test_a_crowd_is_refused_without_its_movement_and_leaves_nothing(tmp_path, monkeypatch, command):
     monkeypatch.delattr(Model, "movement")

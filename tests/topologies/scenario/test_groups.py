@@ -79,6 +79,7 @@ def test_overrides_apply_to_groups_and_host_settings_take_precedence(load):
     assert scenario.movement().trajectories[6].speed(10) == 5
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("source", [MODEL, TRACE])
 def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
     first = runner.run(load(source + CARS + "hosts.mast.position = [7, 8, 9]"), tmp_path / "first")

@@ -81,6 +81,7 @@ def test_any_value_at_any_key(tmp_path, heading):
     assert refused > 5 * len(model.model_fields)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("section", ["run", "hosts", "mobility", "radio", "node", "workload", "netns", "faults"])
 def test_any_value_in_place_of_a_table(tmp_path, section):
     rest = "".join(f"{name}\n{body}\n" for name, body in NEEDED.items() if name != f"[{section}]")

@@ -391,6 +391,7 @@ ONE_PROBLEM = [
 ]
 
 
+@pytest.mark.extended_after(18)
 @pytest.mark.parametrize(("changes", "message"), ONE_PROBLEM)
 def test_each_mistake_gives_one_error(tmp_path, changes, message):
     problems = _problems(tmp_path, _text(changes))

@@ -9,7 +9,7 @@ from roamcast.mobility import Movement, Trajectory
 from tests.support.medium.air import Air
 
 
-@pytest.mark.seeds(1, extended=7, expensive=20)
+@pytest.mark.seeds(1, extended=4, expensive=20)
 @pytest.mark.parametrize("radio", [{"range": 150}, {"model": "log_distance", "range": 150}])
 def test_after_any_moves_the_links_are_those_of_a_medium_that_had_the_last_from_the_start(radio, seed):
     draw = random.Random(seed)

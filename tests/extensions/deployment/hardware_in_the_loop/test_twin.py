@@ -25,6 +25,7 @@ def test_the_twin_roams_and_crashes_and_the_user_is_told_that_it_is_simulated(tm
     assert '"real":[]' in (tmp_path / "walk/report.html").read_text().replace(" ", "")
 
 
+@pytest.mark.extended
 def test_the_twin_has_the_churn_and_the_records_of_an_emulated_host(tmp_path):
     roaming_device.write(tmp_path)
     (tmp_path / "plain.toml").write_text(DEVICE_TABLE.sub("", roaming_device.FILES["walk.toml"]))

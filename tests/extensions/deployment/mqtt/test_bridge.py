@@ -58,6 +58,7 @@ async def test_a_full_queue_drops_only_messages_with_qos_0_that_are_not_retained
     assert b.notices() == [("overflow", "t")]
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("outage", ["link", "node", "far broker", "far bridge"])
 @virtual_time
 async def test_an_outage_discards_only_messages_with_qos_0_that_are_not_retained(outage):

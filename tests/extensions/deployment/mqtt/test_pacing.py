@@ -96,6 +96,7 @@ async def test_a_bridge_that_stops_within_a_backlog_has_confirmed_only_what_it_h
     assert site.seen() == list(map(str, range(25)))
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("outage", ["none", "bridge", "node"])
 @trio_test(virtual_time=True)
 async def test_messages_that_waited_at_the_sender_are_paced_and_new_ones_are_not(monkeypatch, outage):

@@ -338,6 +338,7 @@ def test_withheld_backfill_request_uses_the_new_link():
     assert asked.since >= 100
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
 @pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
 def test_long_backfill_continues_over_the_new_link(publisher, forwarding):

@@ -146,7 +146,7 @@ def test_a_channel_counts_its_retransmissions():
 
 
 # ---- the exchange ---------------------------------------------------------------------------------------------
-@pytest.mark.extended_after(1)
+@pytest.mark.extended
 @pytest.mark.parametrize("spare", [(0, 2), (1, 3), (0, 5)], ids=str)
 def test_a_fading_link_is_exchanged_without_loss(spare):
     world = chain_with_spares(6, spare, order="fifo")
@@ -157,12 +157,14 @@ def test_a_fading_link_is_exchanged_without_loss(spare):
     world.check_at_rest()
 
 
+@pytest.mark.extended
 def test_fading_link_loses_events_when_disabled():
     world = chain_with_spares(6, (0, 2), make_before_break="off")
     assert fade(world, 1, 2) > 0
     assert world.of_kind("repair_started")
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("spare", [(0, 6), (2, 4)], ids=["too far below", "within the subtree"])
 def test_unsuccessful_searches_back_off(spare):
     world = chain_with_spares(7, spare)
@@ -191,6 +193,7 @@ def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, sp
     assert len(world.of_kind("exchange_started")) == exchanged
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-76, -60, 0)])
 def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
     world = chain_with_spares(5, (0, 4), (2, 4))

@@ -15,6 +15,7 @@ def test_events_arrive_once_and_in_order():
     assert counts["queued"] > 100
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize("faults", ["links", "brokers"])
 def test_faults_lose_no_event_and_leave_no_state(faults):

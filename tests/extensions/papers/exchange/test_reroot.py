@@ -126,6 +126,7 @@ def lost(world):
     return {(record["node"], record["neighbor"], record["reason"]) for record in world.of_kind("link_lost")}
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("cycle", [CYCLE, CYCLE[::-1]])
 @pytest.mark.parametrize("old", range(4))
 def test_pointers_below_the_old_link_reverse_for_any_initiator(chain, cycle, old):

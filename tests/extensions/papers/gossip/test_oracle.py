@@ -225,6 +225,7 @@ MUTANTS = [
 ]
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.parametrize(("mutant", "recovery"), MUTANTS, ids=lambda one: getattr(one, "__name__", one))
 @pytest.mark.extended
 def test_oracle_detects_the_mutant(mutant, recovery, unfiltered_clients):

@@ -238,6 +238,7 @@ def test_the_exchanges_in_a_random_tree(metric, drop, seed):
     check_exchanges(metric, drop, seed)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("seed", range(5))
 def test_groups_with_similar_interests_end_up_connected(seed):
     rng = random.Random(seed)

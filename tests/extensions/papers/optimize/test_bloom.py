@@ -42,6 +42,7 @@ def test_the_cache_holds_the_newest_ids_of_its_last_periods(capacity, periods, s
         assert sample.found_in(filled(compared, capacity, size)[0]).bit_count() == len(compared)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("capacity", [256, 512, 768, 4608])
 def test_no_false_negatives_and_the_false_positive_rate_matches_the_thesis(capacity):
     size = capacity * 12 // 8

@@ -89,8 +89,8 @@ def warmed(heuristic, problem, tree, seed, **settings):
     return world
 
 
+@pytest.mark.seeds(1, extended=4)
 @pytest.mark.parametrize("heuristic", HEURISTICS)
-@pytest.mark.seeds(4)
 def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(heuristic, seed):
     """The cost is the sum of link costs for mst, the negated common traffic for mit, and equation 5.13 for ci.
 

@@ -141,6 +141,7 @@ class DenseLine(RadioWorld):
             self.run(0.1)
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.seeds(extended=1)
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.extended_after(1)

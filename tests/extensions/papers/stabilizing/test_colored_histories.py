@@ -52,6 +52,7 @@ def heal(seed):
     return share
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("count", [6, pytest.param(50, marks=pytest.mark.expensive)])
 def test_any_state_becomes_legal_within_the_bound(count):
     slowest = max(map(heal, range(count)))

@@ -324,6 +324,7 @@ def test_the_oracle_detects_a_bound_that_lacks_a_term(field, factor):
             lease_oracle.history(seed, ShortBound)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("wrong", [["x in [1, 2, 3, 4]"], ["x in [1, 2]", "x in [3, 4]"]])
 def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(wrong):
     for seed in range(60):

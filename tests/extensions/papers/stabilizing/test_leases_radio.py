@@ -31,8 +31,8 @@ def publish_everywhere(world):
             broker.publish("c", {"x": x})
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("forwarding", "variant"), ALGORITHMS)
-@pytest.mark.extended_after(3)
 def test_brokers_heal_after_damage_and_a_new_link(forwarding, variant):
     world, got = row(forwarding=forwarding, variant=variant, loss=0.02)
     world.link(0, 3)
@@ -48,6 +48,7 @@ def test_brokers_heal_after_damage_and_a_new_link(forwarding, variant):
     assert got == [[node] * 4 for node in range(4)]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "config", [{"forwarding": name} for name in ("simple", "identity", "merging")] + [{"hierarchical": True}]
 )

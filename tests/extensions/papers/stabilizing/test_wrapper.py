@@ -239,8 +239,8 @@ def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
 
 
 # ---- random histories
+@pytest.mark.seeds(6, extended=20, expensive=30)
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@pytest.mark.seeds(6, extended=30)
 def test_any_corruption_heals_within_the_bound(forwarding, seed):
     wrapper_oracle.history(seed, forwarding)
 

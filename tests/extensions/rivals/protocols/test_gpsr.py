@@ -22,7 +22,7 @@ def counted(world, name):
     return sum(record["amount"] for record in world.of_kind("counted") if record["name"] == name)
 
 
-@pytest.mark.seeds(2, extended=6, expensive=100)
+@pytest.mark.seeds(1, extended=6, expensive=100)
 def test_in_a_still_network_each_host_that_has_a_path_is_reached_and_any_other_packet_ends(seed):
     """Odd seeds put the hosts on a grid, with equal distances and angles, and several hosts in one place."""
     draw = random.Random(seed)

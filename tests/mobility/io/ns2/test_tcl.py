@@ -55,6 +55,7 @@ def test_several_commands_at_one_time(tmp_path):
     assert movement.positions(9.0).tolist() == [[3.0, 0.0], [0.0, 4.0]]
 
 
+@pytest.mark.extended_after(11)
 @pytest.mark.parametrize(
     "line",
     [

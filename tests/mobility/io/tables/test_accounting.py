@@ -42,6 +42,7 @@ def test_a_column_that_cannot_matter_needs_no_key(tmp_path, heading, cells):
     assert movement.assumptions == (f'unused columns "{heading}"',)
 
 
+@pytest.mark.extended_after(10)
 @pytest.mark.parametrize(
     ("rows", "heading", "choices"),
     [

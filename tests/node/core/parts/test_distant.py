@@ -152,7 +152,7 @@ def test_a_broker_and_a_client_learn_which_of_their_messages_are_lost():
             assert (network.part(broker).heard, network.part(broker).failed) == ([(2, 2)], [(3, SendFailure.NO_ACK)])
 
 
-@pytest.mark.seeds(2, extended=12)
+@pytest.mark.seeds(1, extended=5, expensive=12)
 def test_whatever_happens_each_message_arrives_once_or_fails(seed):
     rng = random.Random(seed)
 

@@ -62,6 +62,7 @@ def test_devices_get_the_events_of_their_crashed_broker_at_another_one(strategy,
     assert sorted(world.got(new)) == (events if has_subscriber else [])
 
 
+@pytest.mark.extended_after(1)
 @each_strategy
 @pytest.mark.parametrize("new", [0, 1])
 def test_no_client_gets_events_from_before_its_subscription(strategy, new):

@@ -232,6 +232,7 @@ def test_a_publication_resent_through_another_broker_is_delivered_once():
     assert world.sim.brokers[DEVICE].unsent == 0
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull", "publisher_pull", "combined"])
 def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
     """A device's events have no recovery tags, because each broker would number them with its own counters."""
@@ -474,6 +475,7 @@ def test_a_late_attached_is_ignored():
     assert device._attachment is None
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
 def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     """The broker that handed the events over has discarded them, and the device no longer lists that broker."""

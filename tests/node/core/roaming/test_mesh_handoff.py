@@ -6,6 +6,7 @@ from roamcast.node import wire
 from tests.node.support.roaming_world import DEVICE, World, broker_of, last_record, published, world_with_device
 
 
+@pytest.mark.expensive_after(8)
 @pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "strategy", ["flood", "structureless", "semi_probabilistic", "mpl", "shortest_path", "mpr_flood"]

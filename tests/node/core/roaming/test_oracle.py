@@ -197,8 +197,8 @@ ROUTINGS = [
 ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("config", ROUTINGS[:3], ids=str)
-@pytest.mark.extended_after(1)
 def test_handoffs_lose_nothing_with_other_routing(config):
     """The pauses are out of step with the lease, so the handoffs meet the wrapper in different phases."""
     world = play([(3.7, ("hear", {broker})) for broker in (3, 0, 2, 1)], **config)

@@ -59,6 +59,7 @@ def test_a_device_that_joins_another_cell_attaches_there_at_once(config):
     assert world.got(DEVICE) == events
 
 
+@pytest.mark.extended_after(4)
 @with_and_without_a_key
 @pytest.mark.parametrize("absence", [0.3, 1.0, 4.0, 40.0])
 def test_a_device_attaches_at_once_after_a_scan(config, absence):
@@ -71,6 +72,7 @@ def test_a_device_attaches_at_once_after_a_scan(config, absence):
     assert broker_of(world) == 3
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("phase", [0.0, 0.25, 0.5, 0.75])
 def test_a_device_uses_a_brief_contact_with_a_broker_whose_beacons_have_backed_off(phase):
     world = world_with_device(delay=0.001)
@@ -153,6 +155,7 @@ def test_a_device_finds_a_cell_that_passes_frames_only_a_while_after_the_carrier
         assert broker_of(world, device) == broker
 
 
+@pytest.mark.extended
 def test_a_flapping_carrier_is_rate_limited():
     world = world_with_device(delay=0.001)
     earlier = sent_by(world, DEVICE, "SOLICIT")
@@ -196,6 +199,7 @@ def test_a_crowd_without_any_broker_soon_asks_hardly_more_often_than_one_device(
     assert {broker_of(world, device) for device in world.devices} == {0}
 
 
+@pytest.mark.extended
 def test_only_a_few_of_many_brokers_answer():
     world = room(24, 1)
     [device] = world.devices

@@ -139,7 +139,7 @@ def play(seed: int, forwarding: str, kind: str, patch) -> None:
 CASES = [*itertools.product(("identity", "covering"), MOVES), ("merging", "timed"), ("merging", "advertised")]
 
 
-@pytest.mark.seeds(3, extended=30)
+@pytest.mark.seeds(3, extended=11, expensive=30)
 @pytest.mark.parametrize(("forwarding", "kind"), CASES)
 def test_an_idle_link_has_all_needed_filters(forwarding, kind, seed, monkeypatch):
     play(seed, forwarding, kind, monkeypatch.setattr)

@@ -158,7 +158,8 @@ def test_location_tables_in_a_random_history(seed):
     check_tables([seed])
 
 
-@pytest.mark.extended_after(2)
+@pytest.mark.extended_after(1)
+@pytest.mark.expensive_after(5)
 @pytest.mark.parametrize(
     "config",
     [

@@ -16,6 +16,7 @@ def settled_chain(nodes=4, **config):
     return chain(nodes, ClientWorld, settle=6, **config)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize(
     "config",
     [
@@ -80,6 +81,7 @@ def test_a_restarted_publisher_replaces_its_value():
     assert world.numbers(0) == world.numbers(1) == [3]
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("seed", range(5))
 def test_concurrent_publishers_converge(seed):
     world = settled_chain(seed=seed)

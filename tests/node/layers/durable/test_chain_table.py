@@ -131,7 +131,7 @@ def test_an_event_that_matches_more_subscribers_than_it_has_room_for_serves_most
     assert owed.count(1) > 40
 
 
-@pytest.mark.seeds(5)
+@pytest.mark.seeds(1, extended=5)
 def test_no_link_hides_a_due_event_despite_changes_lost_announcements_and_evictions(monkeypatch, seed):
     monkeypatch.setattr(capacity, "DURABLE_FILTERS", SMALL_LIMIT)
     rng = random.Random(seed)

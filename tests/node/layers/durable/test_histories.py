@@ -440,13 +440,13 @@ def test_each_event_is_delivered_or_reported_despite_the_faults_of_a_raspberry_p
     check_history(seed, PiHistory)
 
 
-@pytest.mark.seeds(extended=3, expensive=24)
+@pytest.mark.seeds(extended=1, expensive=24)
 def test_each_event_is_delivered_or_reported_while_filters_change_between_events(seed, monkeypatch):
     monkeypatch.setattr(chain_table, "HEARTBEAT_LINKS", 1)
     check_history(seed, ChangingHistory)
 
 
-@pytest.mark.seeds(extended=3, expensive=16)
+@pytest.mark.seeds(extended=1, expensive=16)
 def test_each_event_is_delivered_or_reported_although_its_subscription_has_ended_since(seed):
     check_history(seed, ClaimingHistory)
 

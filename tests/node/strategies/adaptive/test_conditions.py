@@ -59,6 +59,7 @@ def test_losses_under_load_count_as_collisions():
     assert not network.of_kind("mode_changed")
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("links", "expected"), [(6, {"breaks"}), (1, set())])
 def test_links_that_keep_breaking_end_the_tree_unless_they_are_few(links, expected):
     network = cell(7)

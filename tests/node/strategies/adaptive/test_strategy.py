@@ -30,6 +30,7 @@ def test_a_stable_network_runs_exactly_like_the_tree_alone():
     assert networks[0].records == networks[1].records
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("config", "size"), [({}, 0), (SIGNED, 3000), ({}, 20_000)])
 def test_a_network_leaves_the_tree_at_once_and_as_a_whole_and_loses_no_event(config, size):
     network = AdaptiveChain(8, **config)
@@ -260,6 +261,7 @@ def test_neither_a_restart_nor_a_forged_number_makes_later_events_look_overtaken
     assert not any(is_overtaken((1, 9), (1, 1 << 30), (1, 10), (2, 1)))
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("old", "new"), [(1, 7), (7, 1)])
 def test_a_roaming_client_fetches_its_buffer_across_the_change(old, new):
     world = World(8)
@@ -323,7 +325,7 @@ def test_random_histories_across_the_change_deliver_each_event_once_and_only_to_
     check_that_all_arrives(network)
 
 
-@pytest.mark.seeds(2, expensive=60)
+@pytest.mark.seeds(1, extended=2, expensive=60)
 def test_random_histories_that_merge_a_tree_with_a_partition_without_one_deliver_each_event_once(seed):
     rng = random.Random(seed)
     left = range(3)

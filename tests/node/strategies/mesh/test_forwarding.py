@@ -30,6 +30,7 @@ def publish(world, payload=b""):
     return sent, sorted(record["node"] for record in world.of_kind("delivered"))
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("strategy", ["structureless", SEMI])
 @pytest.mark.parametrize("size", [0, 20_000])
 @pytest.mark.parametrize("config", [{}, {"secret": "emulated", "signatures": True}], ids=["open", "signed"])

@@ -51,6 +51,7 @@ def plugin(folder, old="", new=""):
     return loaded(folder / "ping.py")
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("base", "tree"), [("MeshStrategy", "none"), ("SubscriptionStrategy", "maodv")])
 @pytest.mark.parametrize("parameters", [{}, {"size": 5000}])
 def test_parameters_messages_timers_neighbors_and_seeds(tmp_path, base, tree, parameters):

@@ -27,6 +27,7 @@ def renewals(world, host):
     return [message for sender, message in world.control(CentralSubscribe) if sender == message.address.source == host]
 
 
+@pytest.mark.extended_after(131)
 @pytest.mark.seeds(1, extended=4, expensive=30)
 @pytest.mark.parametrize("strategy", ["aodv", "olsr", "dsdv", "dsr", "gpsr"])
 def test_in_a_still_network_each_event_reaches_exactly_the_subscribers_that_share_the_central_brokers_part(
@@ -189,6 +190,7 @@ def test_an_overtaken_subscription_changes_nothing():
     assert world.delivered[1] == [0]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("central_broker", [1, 2])
 @pytest.mark.parametrize(
     ("settings", "is_whole"),

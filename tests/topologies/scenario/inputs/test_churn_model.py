@@ -41,6 +41,7 @@ def test_periods_have_the_distribution_and_the_means(keys, reference):
         assert stats.kstest(sample / mean * reference.mean(), reference.cdf).pvalue > ALPHA
 
 
+@pytest.mark.extended_after(2)
 @distributions
 def test_the_run_starts_in_the_steady_state(keys, reference):
     table = Churn(**TIMES, **keys)

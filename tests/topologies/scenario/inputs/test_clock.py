@@ -35,8 +35,8 @@ def moments(scenario):
     return scenario.downtime(), [row.time for row in scenario.logged_publications()], links
 
 
+@pytest.mark.expensive_after(8)
 @pytest.mark.extended
-@pytest.mark.expensive_after(4)
 @pytest.mark.parametrize(
     ("walk", "first", "second"),
     [
@@ -63,6 +63,7 @@ def test_all_tables_follow_the_times_of_the_movement(load, tmp_path, walk, first
     assert moments(topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")) == moments(scenario)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize(
     ("churn", "overrides"),
     [
@@ -98,6 +99,7 @@ def test_a_table_in_local_time_is_not_moved_into_the_run(load, day, name, text, 
         load(DATES, **{name: text.format(day)})
 
 
+@pytest.mark.expensive_after(2)
 @pytest.mark.extended
 @pytest.mark.parametrize("walk", [NIGHT, ("23:58:00", "00:08:00")])
 @pytest.mark.parametrize("step", [1, -1])

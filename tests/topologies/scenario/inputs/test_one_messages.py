@@ -33,6 +33,7 @@ def test_an_invalid_line_is_refused(tmp_path, line, message):
         load(tmp_path, f"20 C M1 0 2 10\n{line}\n")
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("first", "start", "message"), [(0, 10, 30), (5000, 0, 5020), (5000, 10, 5030), (1_777_629_600, 10, 30)]
 )

@@ -126,7 +126,7 @@ def build(network: int, node: dict[str, object]) -> topologies.Scenario:
     return topologies.build(copy.deepcopy(tables))
 
 
-@pytest.mark.expensive_after(2)
+@pytest.mark.expensive_after(167)
 @pytest.mark.extended
 @pytest.mark.parametrize(("by", "choice", "key"), claims())
 def test_a_key_listed_for_a_choice_affects_the_run_or_gets_a_warning(by, choice, key):

@@ -165,6 +165,7 @@ async def test_a_neighbor_with_an_older_command_is_not_logged(chain, capsys):
     assert "rejected" not in capsys.readouterr().err
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize(
     ("signed", "kind"),
     [

@@ -1,5 +1,6 @@
 """A standby that relays for hosts which the active gateway does not reach, in virtual time."""
 
+import pytest
 import trio
 
 from roamcast.extensions.deployment.mqtt.gateways.election import SPLIT_TIME
@@ -9,6 +10,7 @@ from tests.node.support.host.mqtt_world import mesh
 from tests.support.trio_tests import trio_test
 
 
+@pytest.mark.extended
 @trio_test(virtual_time=True)
 async def test_one_relay_lasts_as_long_as_the_split_and_passes_on_the_notice_of_a_full_log():
     server = ModelBroker()

@@ -152,6 +152,7 @@ def test_informed_confines_its_messages_to_the_reconfiguration_path(memory):
         assert run.network.involved[number] <= set(change.path)
 
 
+@pytest.mark.extended
 @given(
     count=st.integers(4, 80),
     degree=st.integers(3, 6),

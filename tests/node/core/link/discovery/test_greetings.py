@@ -11,6 +11,7 @@ def radio_world(brokers, devices=0, **config):
     return World(brokers, devices, delay=0.0, carrier_sense=True, **config)
 
 
+@pytest.mark.expensive_after(1)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("config", "shortest", "longest"),

@@ -127,6 +127,7 @@ def restrict(monkeypatch, budget=None, **entries):
         monkeypatch.setattr(capacity, name, getattr(capacity, name)._replace(entries=limit))
 
 
+@pytest.mark.expensive_after(18)
 @pytest.mark.extended_after(2)
 @pytest.mark.parametrize("limit", [4, 4096])
 @pytest.mark.parametrize("ads", [False, True])

@@ -350,7 +350,7 @@ def check_history(seed):
         assert due <= set(numbers), (seed, host)
 
 
-@pytest.mark.seeds(3, expensive=100)
+@pytest.mark.seeds(1, extended=3, expensive=100)
 def test_random_histories_lose_and_repeat_nothing(seed):
     check_history(seed)
 

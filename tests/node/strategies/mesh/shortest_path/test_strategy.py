@@ -406,6 +406,7 @@ def test_only_a_fresh_event_is_flooded_at_a_dead_end(is_late, hops):
     assert world.hops() == hops
 
 
+@pytest.mark.extended
 def test_a_node_that_overhears_fallback_floods_starts_none_of_its_own_for_a_while():
     def flooded_sources():
         return {record["event"].split(".")[0] for record in world.of_kind("event_sent") if record["recipient"] is None}
@@ -567,7 +568,7 @@ def check_history(seed):
         assert due <= set(world.delivered[host]), (seed, host)
 
 
-@pytest.mark.seeds(2, expensive=100)
+@pytest.mark.seeds(1, extended=2, expensive=100)
 def test_random_histories_lose_and_repeat_nothing(seed):
     check_history(seed)
 
