@@ -55,8 +55,8 @@ def test_a_sweep_has_every_metric_and_is_repeatable_and_resumable(tmp_path):
         ("strawman", 2),
     ]
 
-    # the numbers are those of a run with a run directory, analysed by Spark
-    scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
+    # The numbers are those of a run with a directory, and with captures, which alone give the cost of reconciliation.
+    scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": True})
     summary = analyse(runner.run(scenario, tmp_path / "run")).summary()
     assert len(summary) > 60
     assert {key: value for key, value in summary.items() if value == value} == {
