@@ -94,7 +94,8 @@ def test_failures_and_endless_loops_are_caught_and_survivors_are_shown(tmp_path,
         ("node/toy/count.py", "def count(n, step, unused=7):\n    while n:\n        n -= step\n    return 0\n"),
         (
             "tests/node/toy/test_count.py",
-            "import pytest\nfrom roamcast.node.toy.count import count\ndef test(): assert not count(2, 1)\n"
+            "import pytest\nfrom roamcast.node.toy.count import count\ndef test(): count(2, 1)\n"
+            "@pytest.mark.extended\ndef test_result(): assert not count(2, 1)\n"
             "@pytest.mark.expensive\ndef test_left_out(): assert False",
         ),
     ]:

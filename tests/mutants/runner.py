@@ -21,6 +21,8 @@ from tests.support.checkout import copy_checkout
 CPU_LIMIT = 45.0  # seconds for one test and its fixtures, beyond which the mutant is taken to loop forever
 TIMEOUT = 600  # seconds of wall-clock time for one test, for deadlocks
 PYTEST_OPTIONS = ("-x", "--tb=no", "--assert=plain", "--disable-plugin-autoload", "-p", "no:cacheprovider")
+CI = "not (expensive or wifi)"
+TIERS = (f"{CI} and not extended", f"{CI} and extended")  # as pytest's -m; the quick tests end most mutants
 CURRENT_TEST = Path("current-test")  # a file, so that the name outlives a killed process
 
 
@@ -89,14 +91,15 @@ def _first_failure(tests: Sequence[str]) -> str | None:
         for name in [name for name in sys.modules if name.partition(".")[0] == "tests"]:
             del sys.modules[name]  # imported from the original checkout
         # One session per file, so that the files after a failure are not even imported.
-        passed = all(_passes(test) for test in tests)
+        passed = all(_passes(test, tier) for tier in TIERS for test in tests)
     finally:
         os._exit(0 if passed else 1)
 
 
-def _passes(test: str) -> bool:
+def _passes(test: str, tier: str) -> bool:
     _start(test)
-    return pytest.main([*PYTEST_OPTIONS, test], [Plugin()]) in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
+    code = pytest.main([*PYTEST_OPTIONS, "-m", tier, test], [Plugin()])
+    return code in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
 
 
 def _start(test: str) -> None:

@@ -56,7 +56,7 @@ def physics(result):
     return obstacle
 
 
-@pytest.mark.seeds(extended=1, expensive=200)
+@pytest.mark.seeds(1, extended=2, expensive=200)
 def test_the_pieces_of_each_wait_add_up_to_it_and_have_the_true_causes(tmp_path, seed):
     result = analysed(seed, tmp_path)
     obstacle = physics(result)

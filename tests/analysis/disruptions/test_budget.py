@@ -24,7 +24,6 @@ def budget_of(log, folder):
     return {part: pytest.approx(tuple(numbers), abs=0.02) for part, *numbers in parts if any(numbers)}, result
 
 
-@pytest.mark.extended
 def test_a_delay_is_shared_among_the_phases_and_its_pair_goes_to_the_longest(tmp_path):
     budget, result = budget_of(repaired({12: 2.75, 13: 1.75, 14: 0.75}), tmp_path)
     assert budget == {"detection": (0, 0, 1), "search": (0, 3, 3.5), "routes": (0, 0, 0.75)}
@@ -43,14 +42,12 @@ def test_detection_lasts_until_the_orphan_notices_although_its_parent_has_notice
     assert rows(result, "disruptions", "noticed detection_seconds search_seconds")[1] == (13, 2.75, 0.25)
 
 
-@pytest.mark.extended
 def test_a_loss_goes_to_the_step_that_its_reason_names(tmp_path):
     log = repaired({12: None, 14: None, 18: 0.5})
     log.add(0, 13.0, "event_dropped", event=event_at(12), link="0-2.00000001", reason="link_lost")
     assert budget_of(log, tmp_path)[0] == {"detection": (1, 0, 0), "search": (1, 0, 0), "radio": (0, 1, 0.5)}
 
 
-@pytest.mark.extended
 def test_a_partition_is_never_the_protocols_time(tmp_path):
     delays = {12: None, 13: None, 14: 4.5, 15: None, 16: 2.5, 17: 1.5, 18: 0.5}
     budget, result = budget_of(repaired(delays, path_from=17.5, joined=18.5), tmp_path)

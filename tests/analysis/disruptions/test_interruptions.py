@@ -107,7 +107,6 @@ def analysed(log, folder):
     return rows(result, "interruptions", "began ended seconds lost_pairs delayed_pairs"), result
 
 
-@pytest.mark.extended
 def test_losses_and_delays_in_a_row_are_one_interruption_until_the_next_delivery(tmp_path):
     log = stream({12: None, 13: None, 14: 1.5, 15: 0.5, 17: 0.1, 19: 0.25})
     found, result = analysed(log, tmp_path)

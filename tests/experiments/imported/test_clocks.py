@@ -34,7 +34,7 @@ def outcomes_by_id(result):
     return {ids[row["event"]]: row for row in result.tables.read("outcomes").to_pylist()}
 
 
-@pytest.mark.seeds(extended=2, expensive=12)
+@pytest.mark.seeds(1, extended=2, expensive=12)
 def test_clocks_far_apart_change_no_result(seed, tmp_path):
     rng = random.Random(seed)
     zero = NOW * (seed % 2)  # dates, or the seconds since each host's boot
@@ -71,6 +71,25 @@ def test_the_run_follows_the_clock_of_the_reference(reference, tmp_path):
     offsets = {"a": NOW, "b": NOW + 3600}
     tables, _ = logs([("a", "b"), ("b", "a")], offsets, random.Random(1))
     assert imported(tmp_path, reference=reference, **tables).run.epoch == pytest.approx(offsets[reference], abs=0.3)
+
+
+@pytest.mark.extended
+def test_a_subscription_begins_and_ends_by_the_clock_of_its_host(tmp_path):
+    expected = []
+    for ahead in (0, 7):
+        tables, _ = logs([("a", "b"), ("b", "a")], {"a": 100, "b": 100 + ahead}, random.Random(1))
+        tables["publications"] = tables["publications"].replace(",to", ",note", 1)
+        wanted = f"host,filter,start,end\nb,*,{120.4 + ahead},{150.4 + ahead}\n"
+        result = imported(tmp_path, subscriptions=wanted, clocks="separate", out=f"run{ahead}", **tables)
+        expected.append({name for name in outcomes_by_id(result) if name.startswith("ab")})
+    assert expected[0] == expected[1] > {"ab60", "ab80"}
+
+
+@pytest.mark.extended
+def test_clocks_that_are_declared_separate_are_aligned_although_one_clock_could_explain_the_logs(tmp_path):
+    tables, _ = logs([("a", "b")], {"a": 100, "b": 100.2}, random.Random(1))
+    assert imported(tmp_path, **tables).numbers["latency_mean"] > 0.2
+    assert math.isnan(imported(tmp_path, clocks="separate", out="separate", **tables).numbers["latency_mean"])
 
 
 @pytest.mark.parametrize(

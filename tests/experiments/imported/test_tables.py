@@ -33,7 +33,6 @@ def counts(result):
     return result.numbers["delivered"], result.numbers["expected"]
 
 
-@pytest.mark.extended
 def test_without_subscribers_there_are_latencies_and_no_ratio(tmp_path):
     result = imported(tmp_path, report=True, **LOGS)
     assert measured(result) == ALWAYS
@@ -42,7 +41,6 @@ def test_without_subscribers_there_are_latencies_and_no_ratio(tmp_path):
     assert "100.0" not in (tmp_path / "run/report.html").read_text().partition("<main")[2].partition("<script")[0]
 
 
-@pytest.mark.extended
 def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
     result = imported(tmp_path, subscriptions=WANTED, **LOGS)
     assert counts(result) == (3, 6)
@@ -70,6 +68,15 @@ def test_subscriptions_add_the_ratio_and_nothing_about_the_network(tmp_path):
 )
 def test_each_way_to_name_the_subscribers(options, expected, tmp_path):
     assert counts(imported(tmp_path, **LOGS, **options)) == expected
+
+
+def test_rows_that_do_not_count_are_left_out_and_the_others_keep_their_receptions(tmp_path):
+    sent = "time,host,id,to\n1,a,unaddressed,\n2,a,lost,b\n3,a,quick,b\n4,a,slow,c\n60,a,afterwards,b\n"
+    received = "time,host,id\n1.5,b,unaddressed\n3.25,b,quick\n4.5,b,slow\n5,c,slow\n60.5,b,afterwards\n"
+    result = imported(tmp_path, values={"run.duration": 20}, publications=sent, receptions=received, clocks="shared")
+    assert result.tables.read("outcomes")["latency"].to_pylist() == [None, 0.25, 1]
+    assert result.numbers["deliveries"] == 2
+    assert sum(message.startswith("1 publications are left out") for message in warnings(result)) == 2
 
 
 @pytest.mark.extended

@@ -98,6 +98,13 @@ def test_a_broken_and_a_restored_route_are_advertised_at_once_and_the_latest_pac
     assert node.counted("link_breaks") == 2
 
 
+def test_a_break_does_not_wait_for_a_new_distance_to_settle(node):
+    assert hear(node, 2, 12, 5) == []
+    assert next_hop(node) == 2
+    node.fail(2)
+    assert advertised(node, 1.1) == [(13, INFINITY)]
+
+
 def test_changes_within_a_second_share_an_update(node):
     assert hear(node, 1, 11, INFINITY, wait=0.1) == [(11, INFINITY)]
     assert hear(node, 1, 12, 4, wait=0.1) == hear(node, 2, 12, 2, wait=0.7) == []

@@ -65,6 +65,10 @@ def test_a_route_error_reaches_the_source_and_its_next_request_spreads_it():
     assert world.control(RouteError) == [(sender, RouteError((0, 1, 2), 3)) for sender in (2, 1)]
     assert [request.broken for request in own_requests(world, 0)] == [(2, 3), (2, 3)]
     assert world.delivered[3] == [0, 2]
+    assert [record["node"] for record in world.of_kind("counted") if record["name"] == "link_breaks"] == [2]
+    world.forget()
+    world.send(0, wait=2, to=9)  # The break is old news by now, and the link may be back.
+    assert {request.broken for request in own_requests(world, 0)} == {None}
 
 
 def test_a_relay_salvages_a_packet_by_another_route_even_back_through_the_source():

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcast.node import wire
+from roamcast.node.layers.carry.roaming import OFFER_DELAY
 from tests.support.fault_network import FaultNetwork, Watcher
 
 
@@ -112,3 +113,28 @@ def test_confirmed_writes_outlast_power_cuts_until_a_broker_has_them_on_its_disk
     net.start(2)
     net.run(3)
     assert sent(net, wire.CarryOffer) == offers > 0
+
+
+def test_a_write_wins_over_the_value_that_the_client_has_just_received():
+    net = attached()
+    net.watch(2)
+    for _ in range(4):  # Ages cannot order writes that are so close.
+        net.run(5)
+        net.publish(0, "valve")
+        net.publish(0, "valve")
+        net.run(0.05)
+        answer = net.publish(2, "valve")
+        net.run(2)
+        assert net.value_at(0, "valve") == net.value_at(2, "valve") == answer.id
+
+
+def test_a_write_may_replace_a_value_whose_offer_is_on_its_way():
+    net = attached()
+    for _ in range(2):
+        net.publish(2, "valve")
+        net.run(OFFER_DELAY + 1e-6)
+        latest = net.publish(2, "valve")
+        net.run(5)
+        offers = sent(net, wire.CarryOffer)
+        net.run(5)
+        assert (net.value_at(0, "valve"), sent(net, wire.CarryOffer)) == (latest.id, offers)

@@ -215,3 +215,29 @@ def test_a_roaming_client_gets_the_events_of_its_absence(settings, is_whole, cen
         world.run(1)
     published = list(world.published)
     assert [event for _, event in world.delivered[client]] == (published if is_whole else published[1::2])
+
+
+def test_a_new_broker_that_has_not_seen_the_missed_events_fetches_them_from_the_central_broker():
+    world = World(3, strategy="dsr", central_broker=1, handoff=False)
+    client = 3
+    world.subscribe(client, WANTED)
+    world.hear(client, [0])
+    world.run(5)
+    world.hear(client, [])
+    world.run(0.5)
+    world.publish(1, kind="a")
+    world.run(3)
+    world.hear(client, [2])
+    world.run(10)
+    assert [event for _, event in world.delivered[client]] == list(world.published)
+
+
+def test_the_central_broker_records_its_use_once_for_the_analysis():
+    world = row(3, 2, central_broker=1)
+    world.crash(1)
+    world.boot(1)
+    world.forget()
+    for _ in range(3):
+        world.send(0, wait=2, kind="a")
+    uses = [record for record in world.of_kind("part_record") if record["name"] == "CentralBrokerUsed"]
+    assert [record["node"] for record in uses] == [1]
