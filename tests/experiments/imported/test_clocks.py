@@ -82,7 +82,7 @@ def test_a_subscription_begins_and_ends_by_the_clock_of_its_host(tmp_path):
         wanted = f"host,filter,start,end\nb,*,{120.4 + ahead},{150.4 + ahead}\n"
         result = imported(tmp_path, subscriptions=wanted, clocks="separate", out=f"run{ahead}", **tables)
         expected.append({name for name in outcomes_by_id(result) if name.startswith("ab")})
-    assert expected == 2 * [{f"ab{step}" for step in range(41, 101)}]
+    assert expected == 2 * [{f"ab{step}" for step in range(41, 81)}]  # It must last for the deadline too.
 
 
 @pytest.mark.extended
