@@ -59,6 +59,7 @@ SUBSCRIBER_AWAY = SUBSCRIBER_DOWN, "the subscriber's host was down when it was p
 SUBSCRIBER_FELL = SUBSCRIBER_DOWN, "the subscriber's host went down before it came"
 NOT_LISTENING = "separate_trees", "the next host had not yet joined its neighbors, who had left the tree"
 CENTRAL_BROKER_DOWN = "central_broker", "the central broker was down"
+NO_CENTRAL_COPY = "not_forwarded", "the central broker had it, and sent no copy that found a route to the subscriber"
 HOLDER_DOWN = "node_down", "a host went down with it"
 LINK_CLOSED = "link_broke", "a link broke before the event reached it"
 THROUGH_CLIENT = "partitioned", "every path needed a roaming client as a relay, but only brokers relay"
@@ -207,15 +208,14 @@ class LossClassifier:
             return "partitioned", "no path before the deadline"
         if client[0] in self._behind_weak_links and client not in self._trace.slow_clients:
             return "weak_link", REASONS["weak_link"]
-        if self._lacked_central_broker(
-            client[0], self._event.published, self._deadline
-        ):  # A late copy changes nothing.
+        # A late copy changes nothing.
+        if self._lacked_central_broker(client[0], self._event.published, self._deadline):
             return CENTRAL_BROKER_DOWN
         if deliveries := self._event.deliveries.get(client):
             if self._evidence.middleware:
                 return "late", REASONS["late"]
             if deliveries[0].recovered:
-                return "late", "delivered after the deadline, by a backfill, a recovery or a handoff"
+                return "late", "delivered after the deadline, by a retry, a backfill, a recovery or a handoff"
             return "late", "delivered after the deadline, in its publisher's order"
         if client in self._trace.slow_clients:
             return SLOW_CLIENT
@@ -424,12 +424,12 @@ class LossClassifier:
                 return CENTRAL_BROKER_DOWN, NO_HOP
             (reason, _), hop = self._mesh.cause(central)
             return (reason, "it never reached the central broker"), hop
-        if broker != central and broker in event.nodes("event_sent"):
-            return (
-                "not_forwarded",
-                "its host only relayed it, and got no copy from the central broker",
-            ), NO_HOP
-        return None
+        if broker in self._trace.seen:
+            has_only_relayed = broker != central and broker in event.nodes("event_sent")
+            return (NO_CENTRAL_COPY, NO_HOP) if has_only_relayed else None
+        # The other hosts in the subscriber's range only relay copies for others, so none of them is to blame.
+        (reason, _), _ = self._mesh.cause(broker)
+        return (NO_CENTRAL_COPY, NO_HOP) if reason == "not_forwarded" else None
 
     def _lacked_central_broker(self, host: int, *times: float) -> bool:
         """Return whether the event's way to a host led through a central broker that was down at all these times."""

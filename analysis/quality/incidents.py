@@ -8,6 +8,7 @@ import pyarrow as pa
 from roamcast.analysis.definitions.messages import enumerate_briefly, format_times, list_counts, list_hosts
 from roamcast.diagnostics import Diagnostic
 from roamcast.node.schema.record_values import FLOOD_RATE, LEFT_TREE, REJECTIONS
+from roamcast.util.phrases import counted
 
 # Normal suppression, which needs no action: after a crash, in a dense cell, and while many trees merge.
 ROUTINE_LIMITS = ("relay_retries", "dense_cell_replies", "offers_to_parent", "event_store")
@@ -123,7 +124,7 @@ def _check_queues(counts: Tables, names: Names) -> Iterator[Diagnostic]:
         yield Diagnostic("congestion", "", message, "publish less, or raise node.queue_delay for bursts")
     if len(rows := counts["radio_overflow"]):
         hosts = list_hosts(rows["host"], names)
-        message = f"full transmit queues of radios dropped {rows['frames'].sum()} frames of {hosts}"
+        message = f"full transmit queues of radios dropped {counted(rows['frames'].sum(), 'frame')} of {hosts}"
         yield Diagnostic("congestion", "", message)
 
 

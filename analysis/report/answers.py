@@ -13,6 +13,7 @@ import pyarrow.compute as pc
 from roamcast.analysis.definitions.reasons import CAUSES, OUT_OF_RANGE, SUBSCRIBER_DOWN
 from roamcast.analysis.io.warehouse import RunTables
 from roamcast.analysis.report.disruption_text import name_hosts
+from roamcast.util.phrases import counted
 
 MAX_NAMED = 3  # causes, and times out of range
 # By cause: how a pair was lost or held up, and the remedy.
@@ -52,10 +53,12 @@ def answers(numbers: Mapping[str, float], out_of_range: str = "") -> list[Answer
 def _arrived(numbers: Mapping[str, float]) -> str:
     pairs = _count(numbers["expected_all"])
     text = f"{_percent(numbers['ratio_all'])} of {pairs} expected deliveries arrived in time"
+    counted_among = "Of the rest"
     if 0 < numbers["expected"] < numbers["expected_all"]:
-        text += f", and {_percent(numbers['ratio'])} of those at hosts that stayed up"
+        text += f", and {_percent(numbers['ratio'])} of the {_count(numbers['expected'])} at hosts that stayed up"
+        counted_among = "At those hosts"
     if numbers.get("delivered_late", 0) > 0:
-        return f"{text}. Of the rest, {_count(numbers['delivered_late'])} came too late, and count as lost."
+        return f"{text}. {counted_among}, {_count(numbers['delivered_late'])} came too late, and count as lost."
     return f"{text}."
 
 
@@ -116,7 +119,7 @@ def hosts_out_of_range(tables: RunTables, names: Mapping[int, str]) -> str:
         time = f"for {seconds} from {row['broke']:.1f} s on" if row["broke"] else f"for the first {seconds}"
         clauses.append(f"{hosts} {time} ({count:,} lost)")
     if len(losses) > MAX_NAMED:
-        clauses.append(f"others in {len(losses) - MAX_NAMED:,} more disruptions")
+        clauses.append(f"others in {counted(len(losses) - MAX_NAMED, 'more disruption')}")
     return f"Out of range: {'; '.join(clauses)}."
 
 

@@ -9,8 +9,9 @@ from roamcast.analysis.report.disruption_text import OUTCOMES, describe
 from roamcast.analysis.report.text import format_cost, format_duration, format_seconds
 from roamcast.analysis.report.trace_text import Names
 from roamcast.analysis.sequences.diagram import Arrow, Diagram
-from roamcast.analysis.sequences.notes import Note, counted
+from roamcast.analysis.sequences.notes import Note
 from roamcast.analysis.sequences.replacements import Replacement, Row, lacks_tree
+from roamcast.util.phrases import counted
 
 NO_CAPTURES = "The run has no complete captures, so the diagram shows the hosts' records without their messages."
 NO_TREE = "Without a tree, the routing messages name no break, so the diagram shows none."

@@ -5,8 +5,9 @@ from typing import NamedTuple
 
 from roamcast.analysis.captures.messages import Message
 from roamcast.analysis.sequences.activities import Activities
-from roamcast.analysis.sequences.notes import Note, counted, format_fields, part_notes
+from roamcast.analysis.sequences.notes import Note, format_fields, part_notes
 from roamcast.analysis.sequences.replacements import History, Replacement, Row
+from roamcast.util.phrases import counted
 
 # Messages of these types often alternate on a few links, so each link's share becomes one arrow.
 _BULK = ("BACKFILL_OFFER", "EVENT_REQUEST", "LATE", "HAND_OUT", "PUBLISH")

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from roamcast.analysis.sequences.replacements import History, Replacement
+from roamcast.util.phrases import counted
 
 MAX_VALUES = 60  # A diagram shows this many characters of the fields of a part's message or record.
 # The kinds of routing updates that a host may send after a note or a message.
@@ -70,11 +71,6 @@ def format_fields(fields: Mapping[str, Any]) -> str:
     rounded = {name: round(value, 3) if isinstance(value, float) else value for name, value in fields.items()}
     text = ", ".join(f"{name}={value!r}" for name, value in rounded.items())
     return text if len(text) <= MAX_VALUES else f"{text[: MAX_VALUES - 1]}…"
-
-
-def counted(count: int, noun: str) -> str:
-    """Return a phrase such as "1 filter" or "2 filters"."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def _loss_notes(history: History, replacement: Replacement) -> Iterator[Note]:

@@ -188,7 +188,7 @@ def _print_budget(history: History) -> None:
         delay = "-" if row["delay_seconds"] is None else format_seconds(row["delay_seconds"])
         print(f"  {reason_name(row['part']):<15} {lost:>7} {delayed:>8} {delay:>9}  {CAUSES[row['part']]}")
     if untold := [reason_name(row["part"]) for row in rows if row["lost_pairs"] is None]:
-        print(f"  This run does not show the causes {', '.join(untold)}.")
+        print(f"  This run cannot show: {', '.join(untold)}.")
 
 
 def _print_disruptions(history: History, path: str, limit: int | None = None) -> None:

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
@@ -193,9 +193,7 @@ def run(args: Arguments) -> int:
         if tier.extra:
             extras.require(tier.extra)
         markers = _prepare(tier)  # may ask a question, so it precedes the minutes of checks
-        if tier.checks and args.others:
-            print("regression check: skipped because of the arguments for pytest; --regression runs it", flush=True)
-        if tier.checks and not (_run_static_checks() if args.others else _run_all_checks()):
+        if tier.checks and not _run_checks(with_regression=not args.others):
             return 1
         options += ["-m", markers, *tier.options]
     if args.histories:
@@ -234,19 +232,17 @@ def _describe_mininet_job() -> str:
     return f"Mininet-WiFi: NOT TESTED, because it is not set up here. {remedy} {uml.EFFORT}."
 
 
-def _run_all_checks() -> bool:
-    """Run the static checks and the regression check, and return whether all passed.
-
-    Another core meanwhile makes the compiled build, which speeds up the regression check, and which the tests need.
-    """
+def _run_checks(with_regression: bool) -> bool:
+    """Run the checks that precede the tests, and return whether all passed."""
     from roamcast.cli.compiler import build
 
-    with ThreadPoolExecutor() as pool:
-        compiling = None if build.missing_tools() else pool.submit(subprocess.call, COMPILE)
+    if not with_regression:
+        print("regression check: skipped because of the arguments for pytest; --regression runs it", flush=True)
+        return _run_static_checks()
+    # Another core makes the build, which speeds up the regression check. If it fails, so do its tests.
+    with nullcontext() if build.missing_tools() else subprocess.Popen(COMPILE):
         passed = _run_static_checks()
-    if not passed or (compiling and compiling.result() != 0):
-        return False
-    return subprocess.call(REGRESSION_CHECK) == 0
+    return passed and subprocess.call(REGRESSION_CHECK) == 0
 
 
 def _run_static_checks() -> bool:

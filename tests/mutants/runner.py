@@ -90,7 +90,7 @@ def _first_failure(tests: Sequence[str]) -> str | None:
             os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
         for name in [name for name in sys.modules if name.partition(".")[0] == "tests"]:
             del sys.modules[name]  # imported from the original checkout
-        # One session per file, so that the files after a failure are not even imported.
+        # One session per file and tier, so that the files after a failure are not even imported.
         passed = all(_passes(test, tier) for tier in TIERS for test in tests)
     finally:
         os._exit(0 if passed else 1)

@@ -76,7 +76,7 @@ def from_changes(source: Source, changes: Iterable[Change], was_up: bool = False
 def _split_at_restarts(sessions: Iterable[Period], departures: Mapping[float, Ending | None]) -> list[Period]:
     """Return the sessions, with a restart wherever a host stops or crashes within one, by time (s).
 
-    A plain "down" without a length is none, because it may only tell that the host could not be reached.
+    A plain "down" without a length is no restart, because it may only tell that the host could not be reached.
     """
     times = sorted(time for time, ending in departures.items() if ending)
     parts = []

@@ -60,13 +60,16 @@ def test_a_loss_on_the_way_to_the_central_broker_names_it(tmp_path, fault, reaso
     assert {(row["reason"], row["detail"]) for row in run.tables.read("outcomes").to_pylist()} == {(reason, detail)}
 
 
-def test_a_subscriber_that_has_only_relayed_an_event_does_not_count_as_reached(tmp_path):
+@pytest.mark.parametrize(
+    ("central", "subscriber"), [([200, 0], [100, 0]), ([100, 0], [50, 60])], ids=["on the route", "beside it"]
+)
+def test_no_relay_is_blamed_if_the_central_broker_sends_no_copy(tmp_path, central, subscriber):
     node = {"strategy": "dsdv", "central_broker": 1, "central_keepalive": 1000, "central_retries": 0}
     faults = [{"at": 3, "action": "crash", "host": 1, "duration": 0.1}]  # which loses the subscription
     node["dsdv_update_interval"] = 1.0
-    run = analysed(tmp_path, [[0, 0], [200, 0], [100, 0]], node, faults=faults)
-    [detail] = {row["detail"] for row in run.tables.read("outcomes").to_pylist()}
-    assert detail.startswith("its host only relayed it")
+    run = analysed(tmp_path, [[0, 0], central, subscriber], node, faults=faults)
+    [(detail, near)] = {(row["detail"], row["near"]) for row in run.tables.read("outcomes").to_pylist()}
+    assert (detail.startswith("the central broker had it, and sent no copy"), near) == (True, None)
 
 
 def test_a_route_that_breaks_is_blamed_although_one_of_its_hosts_is_in_range_of_the_subscriber(tmp_path):

@@ -16,12 +16,17 @@ def texts(**numbers):
 def test_the_losses_add_up_and_the_largest_cause_names_the_remedy():
     lost = {"subscriber_down": 6, "radio": 1, "detection": 2, "routes": 0.5, "search": 0.5}
     arrived, why, remedy = texts(**{f"budget_lost_{cause}": count for cause, count in lost.items()})
-    assert arrived == "90.0 % of 100 expected deliveries arrived in time, and 95.0 % of those at hosts that stayed up."
+    assert arrived == "90.0 % of 100 expected deliveries arrived in time, and 95.0 % of the 80 at hosts that stayed up."
     assert why == (
         "10 were lost: 6 while the subscriber was down, 2 before a break was noticed, 1 to the radio's lost frames, "
         "and 1 for other causes."
     )
     assert "durable subscriptions" in remedy
+
+
+@pytest.mark.parametrize(("expected", "among"), [(100, "in time. Of the rest"), (80, "stayed up. At those hosts")])
+def test_the_late_pairs_are_said_to_be_among_those_that_their_metric_counts(expected, among):
+    assert texts(expected=expected, delivered_late=3)[0].endswith(f"{among}, 3 came too late, and count as lost.")
 
 
 def test_nothing_is_asked_of_a_protocol_that_reached_the_bound():

@@ -194,5 +194,5 @@ def test_a_middleware_has_an_interruption_and_names_the_parts_that_it_does_not_s
     analyse_run(log.write(tmp_path / "run"), report=True)
     overview = here("explain", "run", cwd=tmp_path).stdout
     assert re.search(r"(?s)Interruptions \(1, .*\n  unknown +2 ", overview)
-    assert "This run does not show the causes detection, search, return, routes" in overview
+    assert "This run cannot show: detection, search, return, routes" in overview
     assert "A dash marks what this run does not show" in (tmp_path / "run/report.html").read_text()
