@@ -9,7 +9,10 @@ USAGE_ERROR = 2  # bad input; nothing was started
 INVALID = 3  # a run fell behind real time, or was disturbed by something outside its scenario
 INTERRUPTED = 130
 
-_FLAG_NAMES = {"other": "with"}  # a keyword of Python cannot name an argument
+_FLAG_NAMES = {
+    "other": "with",  # a keyword of Python cannot name an argument
+    "addresses": "address",
+}
 _CALLS = {"`client.advertise(FILTER)`": "--advertise FILTER", "`client.set_position(x, y)`": "--position X,Y"}
 _ARGUMENT = re.compile(r'`(?:run\.)?(?P<name>[a-z_]+)=(?:True|"(?P<value>[\w.]+)")?`')
 

@@ -24,7 +24,7 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
     """
     check(scenario)
     if scenario.imported is not None:
-        raise WorldError("imported: such a scenario simulates nothing, and needs a run directory; leave out --measure")
+        raise WorldError("imported: such a scenario simulates nothing, and is measured only in a run directory")
     clock = Clock()
     make = Broker if involvement is None else involvement.broker
     with manual_gc():

@@ -173,14 +173,14 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
     yield from (item for item in ast.walk(tree) if isinstance(item, ast.Attribute) and is_private(item.attr))
 
 
-@pytest.mark.expensive
+@pytest.mark.extended
 def test_no_module_uses_the_private_names_of_others():
     """Flags `other._name` if a class in another module defines that name, and no class in this module does."""
     paths = [path for package in PACKAGES for path in modules(package)]
     known = set().union(*(private_names(found) for path in paths for found in classes(path)))
     known.discard("_actions")  # also argparse's only list of a parser's options
     # The node's side of a part, which is private only to keep it from plug-ins and their reference.
-    known -= {f"_attach_{name}" for name in ("services", "tree", "sessions", "device")}
+    known -= {f"_attach_{name}" for name in ("services", "tree", "sessions", "node")}
     known -= {"_record_declarations", "_beacon_envelopes"}
     wrong = []
     for path in paths:

@@ -23,6 +23,7 @@ COMMAND_ONLY = (
     "extensions/deployment/radio/",
     "extensions/papers/commands/",
     "emulation/capture/sniffer.py",
+    "emulation/worlds/mininet/sources.py",
     "extensions/deployment/collect.py",
     "extensions/deployment/fleet/",
     "extensions/papers/experiments/",
@@ -72,12 +73,12 @@ def flags():
     }
 
 
-@pytest.mark.expensive
+@pytest.mark.extended
 def test_no_message_of_the_api_names_a_flag(api_messages, flags):
     assert [(path, text) for path, text in api_messages if flags.intersection(FLAG.findall(text))] == []
 
 
-@pytest.mark.expensive
+@pytest.mark.extended
 def test_every_argument_in_a_message_becomes_an_existing_flag(api_messages, flags):
     printed = {flag for _, text in api_messages for flag in FLAG.findall(with_flags(text)) if flag not in text}
     assert {"--out", "--world", "--virtual-time", "--with"} <= printed <= flags

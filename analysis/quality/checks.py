@@ -220,7 +220,7 @@ def _check_latencies(result: RunResult) -> Iterator[Diagnostic]:
     unbounded = [node for node, error in result.run.clocks.items() if math.isinf(error)]
     message = (
         f"the one-way delays of {withheld:,} of {delivered:,} deliveries in time are withheld from latencies: the "
-        f"clocks of nodes {list_names(unbounded, {})} have no bound"
+        f"clocks of nodes {list_names(unbounded, result.run.hosts)} have no bound"
     )
     yield Diagnostic("withheld-latencies", "", message)
 

@@ -45,9 +45,9 @@ def require_addresses(captures: Captures, owners: Mapping[str, str], stray: str,
 
     known = {host for address, host in owners.items() if kind(address) == kind(stray)}
     if unknown := [host for host in captures if host not in known]:
-        remedy = f"give it, as in --address {unknown[0]}=IP (imported.addresses)"
+        remedy = "give it with `addresses=` (imported.addresses)"
         if not has_one_clock:
-            remedy += ", or use --clocks shared if all captures come from one machine"
+            remedy += ', or use `clocks="shared"` if all captures come from one machine'
         raise ExperimentError(f"the captures do not show the IP address of {abbreviate(unknown)}; {remedy}")
 
 

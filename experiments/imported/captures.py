@@ -146,7 +146,7 @@ def _add_packets(
         traffic.warn(message, "put a sequence number into each payload, and capture it")
     if outside:
         message = f"flows from or to an address without a capture are left out: {abbreviate(list(outside))}"
-        traffic.warn(message, "if the address is one of a captured host, give it with --address")
+        traffic.warn(message, "if the address is one of a captured host, give it with `addresses=`")
     if missed := sum(identity.source in owners for identity in unsent):
         traffic.warn(f"{missed:,} datagrams are missing from their sender's capture, and are left out")
 

@@ -40,13 +40,13 @@ def _has_one_clock(traffic: Traffic, declared: str | None) -> bool:
             if declared is None:
                 return False
             found = f"{receiver} received a message {sent - heard:g} s before {sender} sent it"
-            raise ExperimentError(f"imported.clocks: found that {found}; use --clocks separate")
+            raise ExperimentError(f'imported.clocks: found that {found}; use `clocks="separate"`')
         if sender != receiver:
             fastest[receiver] = min(fastest.get(receiver, math.inf), heard - sent)
             counts[receiver] += 1
     for host, delay in fastest.items():
         if declared is None and delay > SUSPECT_DELAY and counts[host] >= MIN_MESSAGES:
-            remedy = "use --clocks separate if its clock is ahead, or --clocks shared if they were that slow"
+            remedy = 'use `clocks="separate"` if its clock is ahead, or `clocks="shared"` if they were that slow'
             raise ExperimentError(f"all messages took {delay:g} s or more to reach {host}; {remedy} (imported.clocks)")
     return True
 
@@ -79,7 +79,7 @@ def _align(traffic: Traffic, reference: str | None) -> None:
     traffic.notes.append(f"the hosts' clocks were up to {spread:.6g} s apart, and now follow that of {reference}")
     if not all(math.isfinite(clock.error) for clock in clocks.values()):
         message = "latencies need messages in both directions, or one clock"
-        hint = "if all hosts ran on one machine, or their clocks were synchronized, use --clocks shared"
+        hint = 'if all hosts ran on one machine, or their clocks were synchronized, use `clocks="shared"`'
         traffic.warnings.append(Diagnostic("unaligned-clocks", "", message, hint))
 
 

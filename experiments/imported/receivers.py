@@ -6,7 +6,7 @@ from collections import defaultdict
 from roamcast.experiments.imported.traffic import CLIENT, Membership, Reception, Subscription, Traffic
 from roamcast.topologies.scenario.schema.imported import Imported
 
-_HINT = "give a table --subscriptions, or --subscribers with the hosts that wanted everything, or `all`"
+_HINT = "give a table as `subscriptions=`, or the hosts that wanted everything, or all, as `subscribers=`"
 
 
 def assign(traffic: Traffic, imported: Imported) -> None:

@@ -54,7 +54,7 @@ def test_a_later_or_one_way_path_is_no_end_to_end_path():
 
 def test_a_late_delivery_says_how_it_came():
     assert "publisher's order" in cause(delivered=[delivery(16)])
-    assert "by a backfill" in cause(delivered=[delivery(16, recovered=True)])
+    assert "by a retry, a backfill" in cause(delivered=[delivery(16, recovered=True)])
     assert "after the deadline (" in cause(delivered=[delivery(16)], middleware="mqtt")
 
 

@@ -90,7 +90,7 @@ def test_withheld_latencies_name_the_clocks_without_a_bound():
     clocks = [{"node": 0, "error": 0.0}, {"node": 2, "error": None}]
     [message] = messages("withheld-latencies", run={"manifest": {"clocks": clocks}}, counted={"withheld": 6})
     assert "6 of 80 deliveries" in message
-    assert "nodes 2 have no bound" in message
+    assert "nodes h2 have no bound" in message
 
 
 def test_a_link_is_lost_to_a_shutdown_if_it_first_closed_at_either_nodes_last_stop():

@@ -283,7 +283,6 @@ def test_a_selection_survives_a_reload_and_back_undoes_it(browser, show):
 def test_a_broken_route_leads_from_its_interruption_to_a_card_with_unknown_phases(browser, show):
     result = show("detour")
     [interruption] = result.interruptions.to_dict("records")
-    click(browser, find(browser, "#interruption-list summary"))
     click(browser, find(browser, "#interruption-list a"))
     card = find(browser, "#selection").text
     assert selected(browser) == interruption["disruption"]

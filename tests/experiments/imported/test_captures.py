@@ -83,7 +83,7 @@ def test_one_clock_shows_the_addresses_and_only_the_last_hop_delivers(tmp_path):
 @pytest.mark.extended
 def test_separate_clocks_need_the_addresses_and_are_aligned(tmp_path):
     folder = relayed(Air(offsets={"ben": -7200, "relay": 500})).write(tmp_path / "air")
-    with pytest.raises(RoamcastError, match="do not show the IP address of ann, ben, relay; .*--address ann="):
+    with pytest.raises(RoamcastError, match="do not show the IP address of ann, ben, relay; give it with `addresses=`"):
         imported(tmp_path, captures=folder)
     result = imported(tmp_path, captures=folder, addresses=ADDRESSES)
     assert (result.numbers["delivered"], result.numbers["expected"]) == (17, 20)
