@@ -18,7 +18,7 @@ from tests.support.fault_network import FaultNetwork, Watcher
 STEPS = 8
 KEYS = "valve", "mode"
 LARGE = 60_000  # bytes of an event that takes much of a short contact
-BACKLOG = [LARGE] * 3 + [3 * LARGE]  # bytes of events that take several contacts; so does the last one alone
+BACKLOG = [LARGE] * 6 + [3 * LARGE]  # bytes; the first six events take several contacts, and so does the last alone
 SLOW_RATE = 100e3  # bit/s
 SLOW_CONTACT = 6.0  # s, which on such links allow for a few round trips over three hops
 RECOVERY_TIME = 90.0  # s in a connected network
