@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.emulation.realtime import processes
+from roamcast.emulation.records import room_for_records
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS, SHORT, run_command
 
@@ -202,10 +203,11 @@ def test_a_disk_that_fills(tmp_path):
     small = tmp_path / "run"
     kept = tmp_path / "kept"
     small.mkdir()
+    size = room_for_records(hosts=3) + (128 << 10)
     on_it = (
         "sh",
         "-c",
-        f'mount -t tmpfs -o size=128k none {small} && "$@"; code=$?; cp -r {small}/run {kept}; exit $code',
+        f'mount -t tmpfs -o size={size} none {small} && "$@"; code=$?; cp -r {small}/run {kept}; exit $code',
         "sh",
     )
     done = run_command(
