@@ -67,15 +67,15 @@ class Entry:
     def version(self) -> EventVersion:
         return version_of(self.event)
 
-    @property
-    def buffered(self) -> BufferedEvent:
+    def taken_at(self, now: float) -> BufferedEvent:
+        """Return the event as it leaves this entry. A retained one without an age states how long it has waited."""
+        if self.published_at is None:
+            return BufferedEvent(with_wait(self.event, now - self._entered_at))
         return BufferedEvent(self.event, self.published_at)
 
     def to_message(self, now: float) -> wire.Event | wire.Late:
-        """Return the event for sending. A retained one without an age states how long it has waited."""
-        if self.published_at is None:
-            return with_wait(self.event, now - self._entered_at)
-        return self.buffered.to_message(now)
+        """Return the event for sending."""
+        return self.taken_at(now).to_message(now)
 
 
 class Buffer:

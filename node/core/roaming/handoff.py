@@ -35,6 +35,7 @@ from roamcast.node.core.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import unwrap_event
+from roamcast.node.wire.stamp import with_uncertainty
 
 BATCH_BYTES = 16384  # of events in one HANDED
 BATCH_EVENTS = 64  # a larger event goes alone
@@ -118,14 +119,18 @@ def event_batch(
     return tuple(events)
 
 
-def entries_of(batch: Iterable[wire.Message], sender: NodeId, node: LocalNode) -> list[Entry]:
-    """Return the events of another broker's batch, without those that are forged or malformed."""
+def entries_of(batch: Iterable[wire.Message], sender: NodeId, node: LocalNode, transit: float = 0.0) -> list[Entry]:
+    """Return the events of another broker's batch, without those that are forged or malformed.
+
+    The batch was under way for at most `transit` seconds, which the ages of its events leave out.
+    """
     entries = []
     for event in batch:
         if not node.layers.admit(event, sender):
             continue
         buffered = unwrap_event(event, node.env.now())
         if buffered is not None:
+            buffered = buffered._replace(event=with_uncertainty(buffered.event, transit))
             entries.append(Entry(buffered, node.env.now()))
     return entries
 
@@ -410,7 +415,8 @@ class Handoffs:
         """Store a batch, and send the FETCH that confirms it and requests the next."""
         complete = False
         if message.serial == transfer.serial:
-            entries = entries_of(message.events, transfer.broker, self._endpoint)
+            transit = self._env.now() - handoff.started_at
+            entries = entries_of(message.events, transfer.broker, self._endpoint, transit)
             size = sum(entry.size for entry in entries)
             if not self._has_capacity(transfer, size):
                 self._endpoint.dropped("handoff_too_large")

@@ -138,7 +138,8 @@ class Session:
         """Queue fetched events that newer ones have overtaken, and return the number of duplicates."""
         duplicates = 0
         for entry in earlier:
-            if not self.deliver(entry.event, entry.published_at, late=True):
+            event, published_at = entry.taken_at(self._env.now())
+            if not self.deliver(event, published_at, late=True):
                 duplicates += 1
         return duplicates
 

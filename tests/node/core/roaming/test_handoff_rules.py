@@ -10,6 +10,8 @@ from roamcast.node.core.roaming import handoff
 from roamcast.node.core.roaming.buffer import MIN_ENTRY_BYTES, Entry
 from roamcast.node.layers.planned_stop.drain_sessions import SessionDrain
 from roamcast.node.wire.events import BufferedEvent
+from roamcast.node.wire.options import EventOptions
+from roamcast.node.wire.stamp import stamp_of
 from tests.node.support.roaming_peers import BROKER, DEVICE, TOKEN, WANTED, LoneSessions, event
 
 WAIT = 2.0  # s, `handoff_wait`
@@ -109,6 +111,21 @@ def test_the_events_of_each_late_answer_are_marked():
         answer(broker, broker.take(wire.Stop)[0][1], event(first), event(first + 1))
         assert [message.late for _, message in broker.take(wire.HandOut)] == [False, True]
         assert broker.recorded("handoff", "late", "duplicates") == [(True, 1)]
+        broker.acknowledge(session.link)
+
+
+@pytest.mark.parametrize(("transit", "pause"), [(0.5, 0.75), (1.5, 1.0)], ids=["merged", "late"])
+def test_a_fetched_value_states_its_wait_for_the_last_batch_and_the_time_that_it_may_have_traveled(transit, pause):
+    broker = LoneSessions()
+    for first in (10, 20):
+        session = broker.attach([AT_1], [(1, BROKER)])
+        stop = broker.take(wire.Stop)[-1][1]
+        broker.run(transit)
+        answer(broker, stop, event(first)._replace(options=EventOptions(retain="valve").encode()), last=False)
+        broker.run(pause)
+        answer(broker, stop, serial=1)
+        stamp = stamp_of(broker.take_one(wire.HandOut).event)
+        assert (stamp.waited, stamp.uncertainty) == pytest.approx((pause, transit), abs=0.002)
         broker.acknowledge(session.link)
 
 
@@ -425,7 +442,7 @@ def test_a_fetched_batch_loses_its_forged_events_and_dates_its_late_ones_by_the_
     broker.layers.add(Verifier())
     broker.run_until(900.0)
     entries = handoff.entries_of([event(1), event(2), wire.Late(2500, event(3))], 4, broker)
-    assert [entry.buffered for entry in entries] == [BufferedEvent(event(1)), BufferedEvent(event(3), 897.5)]
+    assert [entry.taken_at(900.0) for entry in entries] == [BufferedEvent(event(1)), BufferedEvent(event(3), 897.5)]
 
 
 def test_each_previous_broker_gets_a_stop_on_its_own_path_unless_one_path_is_unknown():

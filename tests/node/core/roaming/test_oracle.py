@@ -248,7 +248,7 @@ def has_no_duplicate_filter(monkeypatch):
     """The device does not filter duplicates."""
     monkeypatch.setattr(SeenEvents, "add_if_new", lambda *_: True)
     monkeypatch.setattr(
-        Buffer, "put_before", lambda self, earlier, now: [self.add(event.buffered, now) for event in earlier] and 0
+        Buffer, "put_before", lambda self, earlier, now: [self.add(event.taken_at(now), now) for event in earlier] and 0
     )
 
 
@@ -257,7 +257,7 @@ def appends_fetched_events(monkeypatch):
 
     def put_behind(self, earlier, now):
         for event in earlier:
-            self.add(event.buffered, now)
+            self.add(event.taken_at(now), now)
         return 0
 
     monkeypatch.setattr(Buffer, "put_before", put_behind)
