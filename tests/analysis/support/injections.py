@@ -392,7 +392,7 @@ INJECTIONS = {
     "next down": Injection("node_down", next_down, "the next host on its way was down"),
     "publisher down": Injection("node_down", publisher_down, "a host went down with it", real=False),
     "central broker": Injection("central_broker", central_broker_down, "the central broker was down", real=False),
-    "late backfill": Injection("late", late_backfill, "by a backfill"),
+    "late backfill": Injection("late", late_backfill, "a backfill"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
     "client between": Injection("partitioned", client_between, "a roaming client as a relay"),
     "away": Injection("handoff", away),
