@@ -30,7 +30,7 @@ ANNOTATED = [
     (".cards", "right: 12px; top: 14px"),
     ("#map", "left: 14px; top: 14px"),
     (".timeline", "left: 150px; top: 2px"),
-    (".side", "right: 14px; bottom: 14px"),
+    (".side", "right: 4px; bottom: 42px"),
 ]
 ANNOTATE = """
 arguments[0].forEach(([selector, place], index) => {
