@@ -1,7 +1,8 @@
 """What two real nodes write to their block devices in a day, including the file system's journal. Needs root.
 
 Run by name: python -m benchmarks.performance.bench_card [--seconds S] [--write]
---write puts the table into docs/results/performance.md.
+--write puts the table into docs/results/performance.md, which reports Debian's SQLite. If your Python brings its own,
+name Debian's libsqlite3.so.0 in LD_PRELOAD.
 """
 
 import argparse

@@ -79,7 +79,7 @@ def effects(results: Results) -> Iterator[list[str]]:
 
 def _scaled(key: str, value: float, sign: str = "") -> str:
     _, factor, digits = EFFECT_COLUMNS[key]
-    return f"{factor * value:{sign}z.{digits}f}".replace("-", "\N{MINUS SIGN}")
+    return f"{factor * value:{sign}z.{digits}f}".replace("-", "\N{MINUS SIGN}").replace("inf", "∞")
 
 
 STUDIES = {

@@ -105,7 +105,7 @@ def main() -> None:
             path.write_bytes(figures.export(charts, path.with_suffix(""))[path])
         text += table(results)
     else:
-        results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1")
+        results = sweep("worlds-radios", settings=RADIOS, grid={"run.world": WORLDS}, seeds="1-4")
         text += table(results)
     text = measured.with_provenance(text, stamp)
     print(text)
