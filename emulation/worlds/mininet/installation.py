@@ -32,7 +32,13 @@ ACCESS_POINT_PACKAGES = {"hostapd": "hostapd", "brctl": "bridge-utils"}
 OPTIONAL_PACKAGES = {"ping": "iputils-ping", "wpa_supplicant": "wpasupplicant"}  # for the prompt, and for WPA
 IMPORTS = Path(__file__).with_name("lazy_imports.py")
 _MODULE_NAMES = {"mn_wifi": "Mininet-WiFi", "mininet": "Mininet"}
-_PRINT_ABSENT = "import importlib.util as u, sys; print(*(name for name in sys.argv[1:] if not u.find_spec(name)))"
+# Any folder of a package's name passes for that package, such as a run's `mininet`. So look for a module in each.
+_PRINT_ABSENT = """
+from importlib.util import find_spec
+for package, module in ("mn_wifi", "net"), ("mininet", "util"):
+    if not (find_spec(package) and find_spec(f"{package}.{module}")):
+        print(package)
+"""
 
 
 def cache_folder() -> Path:
@@ -68,7 +74,7 @@ def find_python(cwd: Path) -> tuple[str, list[str]]:
     modules = list(_MODULE_NAMES)
     absent = {}
     for python in dict.fromkeys([sys.executable, *filter(None, on_path)]):
-        result = _run([python, "-c", _PRINT_ABSENT, *modules], cwd)
+        result = _run([python, "-c", _PRINT_ABSENT], cwd)
         absent[python] = modules if result.returncode else result.stdout.split()
         if not absent[python]:
             break

@@ -170,3 +170,13 @@ def test_another_python_on_the_path_is_used(tmp_path):
     venv.create(tmp_path, symlinks=True)
     install(next(tmp_path.glob("lib/*/site-packages")) / "mn_wifi/net.py")
     assert installation.find_python(tmp_path)[0] == str(tmp_path / "bin/python3")
+
+
+def test_a_folder_that_only_has_the_name_of_mininet_is_no_installation(tmp_path):
+    install(tmp_path / "lib/mn_wifi/net.py")
+    install(tmp_path / "lib/mininet/manifest.json")  # a run's directory
+    assert installation.find_python(tmp_path)[1] == ["mininet"]
+
+    venv.create(tmp_path, symlinks=True)
+    install(next(tmp_path.glob("lib/*/site-packages")) / "mininet/util.py")
+    assert installation.find_python(tmp_path) == (str(tmp_path / "bin/python3"), [])
