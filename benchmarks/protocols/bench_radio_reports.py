@@ -15,7 +15,7 @@ from benchmarks import measured
 from roamcast import topologies
 from roamcast.experiments.studies.backends import measure_scenario
 from roamcast.extensions.rivals.protocols.aodv import Aodv
-from roamcast.node.strategies.strategy import MeshStrategy
+from roamcast.node.strategies.strategy import UnicastStrategy
 
 PAGE = measured.ROOT / "docs/concepts/baselines.md"
 COMMAND = "benchmarks/protocols/bench_radio_reports.py --write"
@@ -26,9 +26,9 @@ SCENARIOS = {
 SEEDS = (801, 802, 803)
 
 
-def send_event_with_acknowledgement(self: Aodv, *args: Any, **options: Any) -> None:
+def send_packet_with_acknowledgement(self: Aodv, *args: Any, **options: Any) -> None:
     """Have the next hop acknowledge an event, as AODV does outside the simulator."""
-    MeshStrategy.send_event(self, *args, **options | {"retransmit": True})
+    UnicastStrategy.send_packet(self, *args, **options | {"retransmit": True})
 
 
 def measure(path: Path, strategy: str) -> str:
@@ -47,7 +47,7 @@ def main() -> None:
     rows = []
     for name, path in SCENARIOS.items():
         with_reports = measure(path, "aodv")
-        with patch.object(Aodv, "send_event", send_event_with_acknowledgement):
+        with patch.object(Aodv, "send_packet", send_packet_with_acknowledgement):
             without_reports = measure(path, "aodv")
         rows.append([name, with_reports, without_reports, measure(path, "adaptive")])
     heading = ["Share of the bound, at this airtime", "AODV with reports", "AODV without", "default node"]
