@@ -32,10 +32,11 @@ def test_a_mistake_gets_one_error(changes, message):
     assert "\n" not in str(error.value)
 
 
-@pytest.mark.parametrize(("system", "keepalive"), [("mqtt", 1), ("zenoh", None)])
-def test_only_the_same_system_inherits_settings(system, keepalive):
+@pytest.mark.parametrize(("system", "broker"), [("mqtt", "west"), ("zenoh", None)])
+def test_only_the_same_system_inherits_settings(system, broker):
     scenario = topologies.load("access-points-mqtt", {"middleware.system": system})
-    assert registry.selected(scenario).settings.model_dump().get("keepalive") == keepalive
+    assert scenario.middleware.settings.get("broker") == broker
+    assert registry.selected(scenario).name == system
 
 
 def test_a_missing_daemon_is_reported_before_the_run(tmp_path, monkeypatch):
